@@ -123,20 +123,12 @@ public final class OutcomeUnknownException extends FlareDbException {
                         : CompletableFuture.failedFuture(
                                 new OutcomeUnknownException(
                                         "the outcome cannot be resolved: " + getMessage(), this));
-        CompletableFuture<WriteOutcome> result = new CompletableFuture<>();
-        Executor stages = ApplicationCode.continuingOn(completionExecutor);
-        lookup.whenComplete((outcome, error) ->
-                Futures.dispatch(
-                        stages,
-                        () -> {
-                            if (error == null) {
-                                result.complete(outcome);
-                            } else {
-                                result.completeExceptionally(
-                                        inheritExecutor(Futures.unwrap(error)));
-                            }
-                        }));
-        return result;
+        return ApplicationCode.continuation()
+                .completeOn(
+                        completionExecutor,
+                        lookup.exceptionallyCompose(error ->
+                                CompletableFuture.failedFuture(
+                                        inheritExecutor(Futures.unwrap(error)))));
     }
 
     /** A failed resolution can itself be resolved, and must use the same executor. */

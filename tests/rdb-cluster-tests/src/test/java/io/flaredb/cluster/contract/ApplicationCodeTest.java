@@ -29,12 +29,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.BiFunction;
@@ -217,12 +219,17 @@ class ApplicationCodeTest {
                                 })));
     }
 
-    static Stream<Named<Runnable>> rawWrites() {
-        return Stream.of(Named.of("raw put", () -> db.raw().put(INNER, VALUE)));
+    @Test
+    void rawWriteBesideTheTransactionIsRejectedWithItsOwnAdvice() {
+        assertThatThrownBy(() -> db.runTransaction(tx -> db.raw().put(INNER, VALUE)))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessageContaining("raw keys cannot be part of a transaction");
+
+        assertNothingIsWritten();
     }
 
     @ParameterizedTest
-    @MethodSource({"writes", "rawWrites"})
+    @MethodSource("writes")
     void writeBesideTheTransactionFailsItWithoutEffect(Runnable write) {
         assertThatThrownBy(() ->
                         db.transaction(tx -> {
@@ -272,6 +279,7 @@ class ApplicationCodeTest {
     @Test
     void writeIsRejectedAfterAStageThatAnotherThreadCompletes() {
         Runnable write = () -> db.typed("", Codec.LONG).put("inner", 1L);
+        Executor threads = task -> Thread.ofPlatform().start(task);
         List<BiFunction<CompletableFuture<?>, CompletableFuture<Void>, CompletableFuture<?>>>
                 chains =
                         List.of(
@@ -280,7 +288,26 @@ class ApplicationCodeTest {
                                 (read, call) ->
                                         read.thenCombine(call, (value, response) -> true)
                                                 .thenRun(write),
-                                (read, call) -> read.thenRunAsync(write));
+                                (read, call) -> read.thenRunAsync(write),
+                                (read, call) -> read.thenRunAsync(write, threads),
+                                (read, call) -> read.thenAcceptAsync(value -> write.run(), threads),
+                                (read, call) ->
+                                        read.thenApplyAsync(
+                                                value -> {
+                                                    write.run();
+                                                    return true;
+                                                },
+                                                threads),
+                                (read, call) ->
+                                        read.thenComposeAsync(
+                                                value -> {
+                                                    write.run();
+                                                    return call;
+                                                },
+                                                threads),
+                                (read, call) ->
+                                        read.thenComposeAsync(value -> call, threads)
+                                                .thenRun(write));
 
         for (var chain : chains) {
             var call = new CompletableFuture<Void>();
@@ -302,22 +329,69 @@ class ApplicationCodeTest {
     }
 
     @Test
-    void stageOfAFutureThatABlockingBodySharesMayWrite(@TempDir Path dataDir) {
+    void writeIsRejectedAfterAPlainReadOfABlockingBody(@TempDir Path dataDir) {
         BlockingQueue<Runnable> completions = new LinkedBlockingQueue<>();
         try (FlareDb own =
                 FlareDb.openEmbedded(
                         dataDir, LocalCluster.CLIENT_OPTIONS.withExecutor(completions::add))) {
-            own.runTransaction(tx -> {
-                var shared = own.cas().async().get(OUTER);
-                TransactionContract.onAnotherThread(() -> {
-                    var written = shared.thenRun(() -> own.cas().put(INNER, VALUE));
-                    Uninterruptibles.takeUninterruptibly(completions).run();
-                    written.join();
-                });
-            });
+            assertThatThrownBy(() ->
+                            own.runTransaction(tx -> {
+                                own.cas()
+                                        .async()
+                                        .get(OUTER)
+                                        .thenRun(() -> own.cas().put(INNER, VALUE));
+                                TransactionContract.onAnotherThread(
+                                        Uninterruptibles.takeUninterruptibly(completions));
+                            }))
+                    .isInstanceOf(InvalidRequestException.class);
+
+            assertThat(own.cas().get(INNER)).isEmpty();
+        }
+    }
+
+    /** A body may fill a cache of futures, on which other requests then depend. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void otherCodeMayWriteAfterAReadThatABodyShares(boolean composes, @TempDir Path dataDir)
+            throws Exception {
+        BlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
+        try (FlareDb own =
+                FlareDb.openEmbedded(
+                        dataDir, LocalCluster.CLIENT_OPTIONS.withExecutor(tasks::add))) {
+            var cache = new CompletableFuture<CompletableFuture<?>>();
+            var gate = new CompletableFuture<Void>();
+            var transaction =
+                    own.transactionAsync(tx -> {
+                        cache.complete(own.typed("", Codec.LONG).async().get("price"));
+                        return gate;
+                    });
+            runUntilDone(cache, tasks);
+
+            CompletableFuture<?> read =
+                    composes ? cache.thenCompose(cached -> cached) : cache.join();
+            runUntilDone(read.thenRun(() -> own.cas().put(INNER, VALUE)), tasks);
+            gate.complete(null);
+            runUntilDone(transaction, tasks);
 
             assertThat(own.cas().get(INNER)).isPresent();
         }
+    }
+
+    private static void runUntilDone(CompletableFuture<?> future, BlockingQueue<Runnable> tasks)
+            throws Exception {
+        while (!future.isDone()) {
+            Objects.requireNonNull(tasks.poll(1, MINUTES)).run();
+        }
+        future.get();
+    }
+
+    @Test
+    void bodyMayUseRecipes() {
+        db.runTransaction(tx -> {
+            var recipes = db.recipes().async();
+            recipes.lock("recipes/lock").acquire().join().closeAsync().join();
+            recipes.register(utf8("recipes/member"), VALUE).join().closeAsync().join();
+        });
     }
 
     @Test
@@ -382,6 +456,24 @@ class ApplicationCodeTest {
                                     throw new AssertionError(e);
                                 }
                             }))
+                    .get(1, MINUTES);
+        }
+
+        assertThat(db.cas().get(key)).isPresent();
+    }
+
+    @Test
+    void unrelatedTaskOfAForkJoinPoolMayWriteWhileABodyJoins() throws Exception {
+        Bytes key = utf8("joined");
+        try (var pool = new ForkJoinPool(1)) {
+            pool.submit(
+                            () -> {
+                                // The task enters the queue of this thread, so join() runs it.
+                                var unrelated =
+                                        CompletableFuture.supplyAsync(
+                                                () -> db.cas().put(key, VALUE), pool);
+                                return db.transaction(tx -> unrelated.join());
+                            })
                     .get(1, MINUTES);
         }
 

@@ -405,7 +405,7 @@ public final class LeaseRenewer implements AutoCloseable {
 
         @Override
         public CompletableFuture<Void> closeAsync() {
-            return Futures.completeOn(ApplicationCode.continuingOn(completionExecutor), stop(true));
+            return ApplicationCode.continuation().completeOn(completionExecutor, stop(true));
         }
 
         @Override

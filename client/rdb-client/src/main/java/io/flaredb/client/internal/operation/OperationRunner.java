@@ -161,8 +161,7 @@ public final class OperationRunner {
 
     /** Creates the function of an update of a key, or the body of a transaction if it is null. */
     public RetriedFunction newFunction(@Nullable Bytes updatedKey) {
-        return new RetriedFunction(
-                lifecycle, updatedKey, updatedKey == null && completionExecutor != null);
+        return new RetriedFunction(lifecycle, updatedKey);
     }
 
     /**
@@ -197,13 +196,15 @@ public final class OperationRunner {
             throw e;
         }
         options.metrics().operationStarted();
-        CompletableFuture<T> result = new CompletableFuture<>();
         // An immediate rejection needs no dispatch. A result does, even from an embedded store,
         // because a dependent stage may block or recursively start further operations.
-        Executor stages =
+        ApplicationCode stages =
                 completionExecutor == null || running.isCompletedExceptionally()
                         ? null
-                        : ApplicationCode.continuingOn(completionExecutor);
+                        : ApplicationCode.continuation();
+        Executor executor = Objects.requireNonNullElse(completionExecutor, options.executor());
+        CompletableFuture<T> result =
+                stages == null ? new CompletableFuture<>() : stages.newFuture(executor);
         running.whenComplete((value, error) -> {
             lifecycle.permits.release();
             if (measured) {
@@ -211,19 +212,11 @@ public final class OperationRunner {
                         .operationCompleted(
                                 name, resultName(value, error), System.nanoTime() - startNanos);
             }
-            Runnable completion =
-                    () ->
-                            complete(
-                                    result,
-                                    value,
-                                    mapper,
-                                    error,
-                                    Objects.requireNonNullElse(
-                                            completionExecutor, options.executor()));
+            Runnable completion = () -> complete(result, value, mapper, error, executor);
             if (stages == null) {
                 completion.run();
             } else {
-                Futures.dispatch(stages, completion);
+                Futures.dispatch(stages.on(executor), completion);
             }
         });
         return result;

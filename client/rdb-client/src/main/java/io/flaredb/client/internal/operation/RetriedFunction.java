@@ -26,7 +26,6 @@ import org.jspecify.annotations.Nullable;
 public final class RetriedFunction implements ApplicationCode.Scope {
     private final Object client;
     private final @Nullable Bytes updatedKey;
-    private final boolean isAsynchronous;
     private final @Nullable RetriedFunction enclosing = running();
     private final ApplicationCode application = ApplicationCode.in(this);
     private volatile @Nullable InvalidRequestException rejectedWrite;
@@ -45,8 +44,7 @@ public final class RetriedFunction implements ApplicationCode.Scope {
      *     writes are allowed.
      * @param updatedKey the key of an update, or null for a transaction
      */
-    RetriedFunction(Object client, @Nullable Bytes updatedKey, boolean isAsynchronous) {
-        this.isAsynchronous = isAsynchronous;
+    RetriedFunction(Object client, @Nullable Bytes updatedKey) {
         this.client = client;
         this.updatedKey = updatedKey;
     }
@@ -68,26 +66,29 @@ public final class RetriedFunction implements ApplicationCode.Scope {
         }
     }
 
-    @Override
-    public boolean isAsynchronous() {
-        return isAsynchronous;
-    }
-
     private static @Nullable RetriedFunction running() {
         return (RetriedFunction) ApplicationCode.currentScope();
     }
 
     private InvalidRequestException reject(String operation) {
-        String advice =
-                updatedKey == null
-                        ? "write through the transaction, as in tx.put(key, value) or view.in(tx).put(key, value), and pass tx to other methods instead of starting another transaction"
-                        : "return the new value instead of writing it, or replace the update by db.transaction(tx -> ...)";
         var rejection =
                 new InvalidRequestException(
                         "a separate %s is not allowed in %s, which runs again after a conflict; %s"
-                                .formatted(operation.replace('_', ' '), describe(), advice));
+                                .formatted(
+                                        operation.replace('_', ' '),
+                                        describe(),
+                                        adviceFor(operation)));
         rejectedWrite = rejection;
         return rejection;
+    }
+
+    private String adviceFor(String operation) {
+        if (updatedKey != null) {
+            return "return the new value instead of writing it, or replace the update by db.transaction(tx -> ...)";
+        }
+        return operation.startsWith("raw_")
+                ? "raw keys cannot be part of a transaction, so write them before or after it"
+                : "write through the transaction, as in tx.put(key, value) or view.in(tx).put(key, value), and pass tx to other methods instead of starting another transaction";
     }
 
     private String describe() {
@@ -109,9 +110,9 @@ public final class RetriedFunction implements ApplicationCode.Scope {
         return result;
     }
 
-    /** Returns an executor for tasks that continue the function, by completing its reads. */
-    public Executor continuingOn(Executor executor) {
-        return task -> executor.execute(() -> application.run(task));
+    /** Returns the future of a read of the function, whose stages continue the function. */
+    public <T> CompletableFuture<T> continueAfter(CompletableFuture<T> read, Executor executor) {
+        return application.completeOn(executor, read);
     }
 
     /** Returns the failure of the operation, for a failure of the function. */

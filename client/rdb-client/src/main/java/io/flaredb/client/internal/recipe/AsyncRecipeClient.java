@@ -172,11 +172,11 @@ final class AsyncRecipeClient implements AsyncRecipes {
      */
     private <A, T> CompletableFuture<T> deliver(
             CompletableFuture<A> source, Function<A, T> mapper, Consumer<A> dispose) {
-        CompletableFuture<T> result = new CompletableFuture<>();
-        Executor executor = ApplicationCode.continuingOn(completionExecutor);
+        ApplicationCode stages = ApplicationCode.continuation();
+        CompletableFuture<T> result = stages.newFuture(completionExecutor);
         source.whenComplete((value, error) ->
                 Futures.dispatch(
-                        executor,
+                        stages.on(completionExecutor),
                         () -> {
                             if (error != null) {
                                 result.completeExceptionally(Futures.unwrap(error));

@@ -292,7 +292,7 @@ final class KeyRegistration implements Registration, WatchListener {
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return Futures.completeOn(ApplicationCode.continuingOn(client.executor()), stop());
+        return ApplicationCode.continuation().completeOn(client.executor(), stop());
     }
 
     @Override

@@ -221,7 +221,7 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return Futures.completeOn(ApplicationCode.continuingOn(manager.executor), release());
+        return ApplicationCode.continuation().completeOn(manager.executor, release());
     }
 
     /** Starts the release. The future completes on the loop. May be called on any thread. */
@@ -308,7 +308,7 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     @Override
     public CompletableFuture<Boolean> proclaimAsync(Bytes value) {
-        return Futures.completeOn(ApplicationCode.continuingOn(manager.executor), publish(value));
+        return ApplicationCode.continuation().completeOn(manager.executor, publish(value));
     }
 
     private CompletableFuture<Boolean> publish(Bytes value) {

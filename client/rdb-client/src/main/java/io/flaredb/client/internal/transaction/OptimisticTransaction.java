@@ -173,6 +173,6 @@ record OptimisticTransaction(
         if (deadline.isExpired()) {
             return CompletableFuture.failedFuture(TransactionRunner.timedOut(deadline));
         }
-        return BodyFuture.of(body, executor, Futures.started(read));
+        return body.continueAfter(Futures.started(read), executor);
     }
 }

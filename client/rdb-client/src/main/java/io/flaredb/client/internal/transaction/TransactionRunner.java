@@ -101,8 +101,9 @@ public final class TransactionRunner {
                 new OptimisticTransaction(state, priority, deadline, function, readExecutor);
         try {
             return CompletableFuture.supplyAsync(
-                            () -> function.call(() -> body.apply(tx)), executor)
-                    .<T>thenCompose(stage -> withDeadline(stage, deadline))
+                            () -> function.call(() -> withDeadline(body.apply(tx), deadline)),
+                            executor)
+                    .thenCompose(stage -> stage)
                     .thenApply(value -> {
                         function.beginCommit();
                         return value;
@@ -128,10 +129,13 @@ public final class TransactionRunner {
         }
     }
 
-    /** Abandons an asynchronous body at the deadline, without changing the caller's stage. */
+    /**
+     * Abandons an asynchronous body at the deadline, without changing the caller's stage. Must run
+     * as a part of the body, because a dependent from outside would mean that the stage is shared.
+     */
     private static <T extends @Nullable Object> CompletableFuture<T> withDeadline(
             CompletionStage<T> body, Deadline deadline) {
-        CompletableFuture<T> result = body.toCompletableFuture().copy();
+        CompletableFuture<T> result = Futures.relay(body, Runnable::run, new CompletableFuture<>());
         if (!result.isDone()) {
             // A separate future, because the body can fail with a TimeoutException of its own.
             result.handle((value, error) -> true)
