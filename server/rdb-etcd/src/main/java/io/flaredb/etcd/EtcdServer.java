@@ -1,6 +1,7 @@
 package io.flaredb.etcd;
 
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.gateway.GatewayLimits;
 import io.flaredb.etcd.gateway.JsonGateway;
 import io.flaredb.etcd.lock.EtcdElectionService;
@@ -98,7 +99,8 @@ public final class EtcdServer implements AutoCloseable {
         var snapshots =
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), environment.accessControl().audit());
-        auth = new EtcdAuthService(keySpace, binder);
+        var passwords = new Passwords(keySpace.scheduler().virtualThreads("etcd-login"));
+        auth = new EtcdAuthService(keySpace, binder, passwords);
         var mover = new EtcdLeaderMover(node, keySpace, environment.accessControl().audit());
         List<BindableService> services =
                 Stream.of(

@@ -101,7 +101,8 @@ final class PolicyExecutor {
     }
 
     private void addUser(User user) {
-        checkName(user.getName(), EtcdError.USER_EMPTY);
+        require(!user.getName().isEmpty(), EtcdError.USER_EMPTY);
+        PolicyValidator.checkLength(user.getName());
         require(!users.containsKey(user.getName()), EtcdError.USER_EXISTS);
         users.put(user.getName(), user.toBuilder().setPasswordVersion(number).build());
         withdrawsAccess = false;
@@ -153,7 +154,8 @@ final class PolicyExecutor {
     }
 
     private void addRole(String name) {
-        checkName(name, EtcdError.ROLE_EMPTY);
+        require(!name.isEmpty(), EtcdError.ROLE_EMPTY);
+        PolicyValidator.checkLength(name);
         require(!roles.containsKey(name), EtcdError.ROLE_EXISTS);
         roles.put(name, Role.newBuilder().setName(name).build());
         withdrawsAccess = false;
@@ -219,16 +221,6 @@ final class PolicyExecutor {
 
     private void protectRoot(boolean affectsRoot) {
         require(!affectsRoot || !before.getEnabled(), EtcdError.INVALID_AUTH_MANAGEMENT);
-    }
-
-    private static void checkName(String name, EtcdError ifEmpty) {
-        require(!name.isEmpty(), ifEmpty);
-        int sizeBytes = ByteString.copyFromUtf8(name).size();
-        if (sizeBytes > PolicyValidator.MAX_NAME_BYTES) {
-            throw EtcdException.limitExceeded(
-                    "the name has %d bytes; the maximum is %d"
-                            .formatted(sizeBytes, PolicyValidator.MAX_NAME_BYTES));
-        }
     }
 
     private static void require(boolean condition, EtcdError error) {

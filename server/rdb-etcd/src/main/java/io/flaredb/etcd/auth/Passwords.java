@@ -20,6 +20,7 @@ import java.security.SecureRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -38,22 +39,23 @@ public final class Passwords {
     static final int KEY_BYTES = 32;
     private static final int MAX_PASSWORD_BYTES = 72;
     private static final int SALT_BYTES = 16;
-    private static final int MAX_WAITING = 1_024;
     private static final int MAX_VERIFIED = 4_096;
     private static final Pattern HASH =
             Pattern.compile("\\$2[aby]\\$(0[4-9]|[1-3]\\d)\\$[./A-Za-z0-9]{53}");
     private static final SecureRandom RANDOM = new SecureRandom();
 
-    /** All key spaces of a process share these. */
-    private static final Semaphore CPUS =
-            new Semaphore(Math.max(1, Runtime.getRuntime().availableProcessors() / 4), true);
+    private static final int CPUS = Math.max(1, Runtime.getRuntime().availableProcessors() / 4);
+    private static final Capacity OF_PROCESS =
+            new Capacity(new Semaphore(CPUS, true), 1_024, new AtomicInteger());
+
+    /** The CPUs and the queue that all key spaces share. */
+    record Capacity(Semaphore cpus, int maxWaiting, AtomicInteger waiting) {}
 
     /** The calls from one IP address for one user. */
-    private record Source(@Nullable InetAddress address, ByteString hash) {}
+    private record Source(@Nullable InetAddress address, String hash) {}
 
     private final Executor threads;
-    private final Semaphore cpus;
-    private final int maxWaiting;
+    private final Capacity capacity;
     private final Multiset<Source> waiting = HashMultiset.create(); // guarded by this
     private final LoadingCache<Source, Semaphore> turns =
             CacheBuilder.newBuilder()
@@ -70,14 +72,13 @@ public final class Passwords {
      * @param threads starts a thread for each task
      */
     public Passwords(Executor threads) {
-        this(threads, CPUS, MAX_WAITING);
+        this(threads, OF_PROCESS);
     }
 
     /** Creates an instance with custom limits. Visible for tests. */
-    Passwords(Executor threads, Semaphore cpus, int maxWaiting) {
+    Passwords(Executor threads, Capacity capacity) {
         this.threads = threads;
-        this.cpus = cpus;
-        this.maxWaiting = maxWaiting;
+        this.capacity = capacity;
     }
 
     /** Returns a random key of 256 bits. */
@@ -101,7 +102,7 @@ public final class Passwords {
         }
         byte[] salt = newKey().substring(0, SALT_BYTES).toByteArray();
         return run(
-                enter(call, ByteString.EMPTY),
+                enter(call, ""),
                 () ->
                         ByteString.copyFromUtf8(
                                 OpenBSDBCrypt.generate("2a", password.toByteArray(), salt, COST)));
@@ -123,7 +124,7 @@ public final class Passwords {
                 password.substring(0, Math.min(password.size(), MAX_PASSWORD_BYTES)).toByteArray();
         HashCode login =
                 fingerprints.newHasher().putBytes(hash.toByteArray()).putBytes(used).hash();
-        Source source = enter(call, hash);
+        Source source = enter(call, hash.toStringUtf8()); // the bytes share the memory of a policy
         // Each miss takes a place in the queue and is hashed, also after a cancellation. Otherwise
         // the cache would test guesses at the speed of the network.
         if (verified.getIfPresent(login) != null) {
@@ -135,7 +136,7 @@ public final class Passwords {
                 () -> {
                     // An earlier call in the queue may have had the same password.
                     if (verified.getIfPresent(login) == null
-                            && !OpenBSDBCrypt.checkPassword(hash.toStringUtf8(), used)) {
+                            && !OpenBSDBCrypt.checkPassword(source.hash(), used)) {
                         return false;
                     }
                     verified.put(login, true);
@@ -143,23 +144,31 @@ public final class Passwords {
                 });
     }
 
-    /** The second half of the queue is for sources that have no other call in it. */
-    private synchronized Source enter(RequestContext call, ByteString hash) {
+    /**
+     * The second half of the queue is for sources that have no other call in it. Each key space
+     * also has a few reserved places, so that another one cannot block its logins.
+     */
+    private synchronized Source enter(RequestContext call, String hash) {
         Source source =
                 new Source(
                         call.caller().address() instanceof InetSocketAddress remote
                                 ? remote.getAddress()
                                 : null,
                         hash);
-        int share = waiting.size() < maxWaiting / 2 ? maxWaiting / 4 : 1;
-        if (waiting.size() >= maxWaiting || waiting.count(source) >= share) {
+        int maxWaiting = capacity.maxWaiting();
+        int total = capacity.waiting().get();
+        int share = total < maxWaiting / 2 ? maxWaiting / 4 : 1;
+        boolean isReserved = waiting.size() < maxWaiting / 64;
+        if (!isReserved && (total >= maxWaiting || waiting.count(source) >= share)) {
             throw EtcdError.TOO_MANY_REQUESTS.exception();
         }
+        capacity.waiting().incrementAndGet();
         waiting.add(source);
         return source;
     }
 
     private synchronized void leave(Source source) {
+        capacity.waiting().decrementAndGet();
         waiting.remove(source);
     }
 
@@ -168,11 +177,11 @@ public final class Passwords {
         return CompletableFuture.supplyAsync(
                 () -> {
                     turn.acquireUninterruptibly();
-                    cpus.acquireUninterruptibly();
+                    capacity.cpus().acquireUninterruptibly();
                     try {
                         return work.get();
                     } finally {
-                        cpus.release();
+                        capacity.cpus().release();
                         turn.release();
                         leave(source);
                     }

@@ -4,6 +4,7 @@ import com.google.common.collect.Comparators;
 import com.google.common.collect.Lists;
 import com.google.errorprone.annotations.FormatMethod;
 import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.Role;
@@ -29,6 +30,16 @@ public final class PolicyValidator {
                     ByteString::copyFromUtf8, ByteString.unsignedLexicographicalComparator());
 
     private PolicyValidator() {}
+
+    /** Checks the name of a new user or role. Throws {@link EtcdException} instead. */
+    public static void checkLength(String name) {
+        int sizeBytes = ByteString.copyFromUtf8(name).size();
+        if (sizeBytes > MAX_NAME_BYTES) {
+            throw EtcdException.limitExceeded(
+                    "the name has %d bytes; the maximum is %d"
+                            .formatted(sizeBytes, MAX_NAME_BYTES));
+        }
+    }
 
     /** Also rejects a password that could never be checked. */
     public static void checkImported(AuthPolicy policy) {

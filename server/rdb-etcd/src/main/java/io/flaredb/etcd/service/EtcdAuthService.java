@@ -1,10 +1,13 @@
 package io.flaredb.etcd.service;
 
+import com.google.common.base.Ascii;
+import com.google.common.collect.Lists;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.auth.Policy;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -28,6 +31,7 @@ import io.flaredb.etcd.proto.AuthenticateResponse;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.Permission;
 import io.flaredb.etcd.proto.PolicyChange;
+import io.flaredb.etcd.proto.PolicyVersion;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.User;
@@ -46,6 +50,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 
 /** Serves etcd's {@code Auth} service. Thread-safe. */
 public final class EtcdAuthService implements BindableService, AutoCloseable {
@@ -58,6 +63,9 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     private static final Duration KEY_PROPAGATION_TIME =
             POLL_INTERVAL.plus(KeySpaceClient.REFRESH_TIMEOUT);
     private static final RequestContext CONFIRMATION = KeySpaceClient.asNode(Duration.ofSeconds(3));
+
+    /** More than a name, a cluster's token, or the part of a password that bcrypt uses. */
+    private static final int MAX_RETAINED_CHARS = 1_024;
 
     /** After etcd's own error, a client would continue without its password. */
     private static final Status DISABLED =
@@ -79,11 +87,11 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     private final Passwords passwords;
     private volatile boolean closed;
 
-    public EtcdAuthService(KeySpaceClient keySpace, CallBinder binder) {
+    public EtcdAuthService(KeySpaceClient keySpace, CallBinder binder, Passwords passwords) {
         this.keySpace = keySpace;
         this.access = keySpace.access();
         this.binder = binder;
-        this.passwords = new Passwords(keySpace.scheduler().virtualThreads("etcd-login"));
+        this.passwords = passwords;
     }
 
     /** Keeps the token key current until this service is closed. */
@@ -143,17 +151,19 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
      */
     private CompletableFuture<AuthenticateResponse> authenticate(
             AuthenticateRequest request, RequestContext context) {
+        String name = truncate(request.getName());
+        String password = truncate(request.getPassword());
         Runnable releaseAdmission = AdmissionControl.earlyRelease();
         return keySpace.currentHeader()
                 .thenCompose(header -> {
-                    Policy policy = access.policy();
-                    CompletableFuture<String> login =
-                            Futures.started(() -> logIn(request, policy, context));
+                    PolicyVersion used = access.policy().version();
+                    Supplier<CompletableFuture<String>> attempt =
+                            () -> logIn(name, password, context);
+                    CompletableFuture<String> login = Futures.started(attempt);
                     if (!login.isDone()) {
                         releaseAdmission.run(); // it waits in the bounded queue of the passwords
                     }
-                    return login.exceptionallyCompose(
-                                    error -> confirm(error, request, policy, context))
+                    return login.exceptionallyCompose(error -> confirm(error, used, attempt))
                             .thenApply(token ->
                                     AuthenticateResponse.newBuilder()
                                             .setHeader(header)
@@ -162,27 +172,32 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                 });
     }
 
+    /** No memory budget counts a waiting call. The rest of a text cannot affect the response. */
+    private static String truncate(String text) {
+        return Ascii.truncate(text, MAX_RETAINED_CHARS, "");
+    }
+
     private CompletableFuture<String> confirm(
-            Throwable rejection, AuthenticateRequest request, Policy used, RequestContext context) {
+            Throwable rejection, PolicyVersion used, Supplier<CompletableFuture<String>> attempt) {
         if (EtcdError.TOO_MANY_REQUESTS.isCauseOf(rejection)) {
             return CompletableFuture.failedFuture(rejection);
         }
         return keySpace.state(CONFIRMATION)
                 .thenCompose(unused ->
-                        used.isOlderThan(access.policy().version())
-                                ? logIn(request, access.policy(), context)
-                                : CompletableFuture.failedFuture(rejection));
+                        used.equals(access.policy().version())
+                                ? CompletableFuture.failedFuture(rejection)
+                                : attempt.get());
     }
 
-    private CompletableFuture<String> logIn(
-            AuthenticateRequest request, Policy policy, RequestContext context) {
-        if (!access.isOpen() && isClusterToken(request, policy)) {
-            return CompletableFuture.completedFuture(request.getPassword().strip());
+    private CompletableFuture<String> logIn(String name, String password, RequestContext context) {
+        Policy policy = access.policy();
+        if (!access.isOpen() && isClusterToken(name, password, policy)) {
+            return CompletableFuture.completedFuture(password.strip());
         }
         if (access.isOpen() && !policy.isEnabled()) {
             throw EtcdError.AUTH_NOT_ENABLED.exception();
         }
-        User user = policy.find(request.getName());
+        User user = policy.find(name);
         if (user != null && !policy.isEnabled()) {
             throw new EtcdException(DISABLED);
         }
@@ -193,24 +208,24 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         if (user.getOptions().getNoPassword()) {
             throw new EtcdException(NO_PASSWORD);
         }
+        String token = access.tokens().issue(name, policy); // a waiting call must retain no policy
         return passwords
-                .matches(request.getPasswordBytes(), user.getPassword(), context)
+                .matches(ByteString.copyFromUtf8(password), user.getPassword(), context)
                 .thenApply(matches -> {
                     if (!matches) {
-                        throw loginFailure(
-                                context.caller(), "wrong password for the user " + user.getName());
+                        throw loginFailure(context.caller(), "wrong password for the user " + name);
                     }
-                    return access.tokens().issue(user.getName(), policy);
+                    return token;
                 });
     }
 
     /** A user of the cluster gives its token as the password, and receives the same token. */
-    private boolean isClusterToken(AuthenticateRequest request, Policy policy) {
+    private boolean isClusterToken(String name, String password, Policy policy) {
         try {
             return access.cluster()
-                    .authenticate(null, "Bearer " + request.getPassword())
+                    .authenticate(null, "Bearer " + password)
                     .userName()
-                    .equals(request.getName());
+                    .equals(name);
         } catch (StatusException e) {
             if (e.getStatus().getCode() == Status.Code.UNAVAILABLE && !policy.isEnabled()) {
                 throw new EtcdException(e.getStatus());
@@ -245,11 +260,12 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     private CompletableFuture<AuthUserGetResponse> getUser(
             AuthUserGetRequest request, RequestContext context) {
+        String name = truncate(request.getName());
         return read(
                 context,
-                caller -> !caller.name().isEmpty() && caller.name().equals(request.getName()),
+                caller -> !caller.name().isEmpty() && caller.name().equals(name),
                 (policy, header) -> {
-                    User user = policy.find(request.getName());
+                    User user = policy.find(name);
                     if (user == null) {
                         throw EtcdError.USER_NOT_FOUND.exception();
                     }
@@ -269,15 +285,14 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                         AuthUserListResponse.newBuilder()
                                 .setHeader(header)
                                 .addAllUsers(
-                                        policy.stored().getUsersList().stream()
-                                                .map(User::getName)
-                                                .toList())
+                                        Lists.transform(
+                                                policy.stored().getUsersList(), User::getName))
                                 .build());
     }
 
     private CompletableFuture<AuthRoleGetResponse> getRole(
             AuthRoleGetRequest request, RequestContext context) {
-        String name = request.getRole();
+        String name = truncate(request.getRole());
         return read(
                 context,
                 caller -> {
@@ -309,9 +324,8 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                         AuthRoleListResponse.newBuilder()
                                 .setHeader(header)
                                 .addAllRoles(
-                                        policy.stored().getRolesList().stream()
-                                                .map(Role::getName)
-                                                .toList())
+                                        Lists.transform(
+                                                policy.stored().getRolesList(), Role::getName))
                                 .build());
     }
 
@@ -346,32 +360,33 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     private CompletableFuture<AuthChangeResponse> addUser(
             AuthUserAddRequest request, RequestContext context) {
+        PolicyValidator.checkLength(request.getName());
         User.Builder user =
                 User.newBuilder().setName(request.getName()).setOptions(request.getOptions());
         var hashed =
                 request.getOptions().getNoPassword()
                         ? CompletableFuture.completedFuture(ByteString.EMPTY)
-                        : hash(request.getPasswordBytes(), context);
+                        : hash(truncate(request.getPassword()), context);
         return hashed.thenCompose(hash ->
                 change(PolicyChange.newBuilder().setUserAdd(user.setPassword(hash)), context));
     }
 
     private CompletableFuture<AuthChangeResponse> changePassword(
             AuthUserChangePasswordRequest request, RequestContext context) {
-        User.Builder user = User.newBuilder().setName(request.getName());
+        User.Builder user = User.newBuilder().setName(truncate(request.getName()));
         var hashed =
                 request.getPassword().isEmpty()
                         ? CompletableFuture.completedFuture(decode(request.getHashedPassword()))
-                        : hash(request.getPasswordBytes(), context);
+                        : hash(truncate(request.getPassword()), context);
         return hashed.thenCompose(hash ->
                 change(
                         PolicyChange.newBuilder().setChangePassword(user.setPassword(hash)),
                         context));
     }
 
-    private CompletableFuture<ByteString> hash(ByteString password, RequestContext context) {
+    private CompletableFuture<ByteString> hash(String password, RequestContext context) {
         return keySpace.requireAdmin("EtcdAuth", context)
-                .thenCompose(unused -> passwords.hash(password, context));
+                .thenCompose(unused -> passwords.hash(ByteString.copyFromUtf8(password), context));
     }
 
     private static ByteString decode(String hash) {

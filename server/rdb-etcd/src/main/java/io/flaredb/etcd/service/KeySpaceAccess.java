@@ -1,5 +1,6 @@
 package io.flaredb.etcd.service;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.auth.ReplicaChecks;
@@ -25,8 +26,10 @@ import io.grpc.StatusException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,6 +44,12 @@ public final class KeySpaceAccess {
 
     /** A load may have started before the version that a call needs, or reach a lagging replica. */
     private static final int MAX_LOADS = 3;
+
+    private static final int PAGE_BYTES = 4 << 10;
+    private static final int MAX_PAGES = (int) (HeapBudget.FORWARDED_REQUESTS.bytes() / PAGE_BYTES);
+
+    /** The memory of the requests that wait for a policy, in all key spaces. */
+    private static final Semaphore WAITING_PAGES = new Semaphore(MAX_PAGES);
 
     private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
     private static final KeySpaceRequest READ_POLICY =
@@ -150,7 +159,7 @@ public final class KeySpaceAccess {
                 return CompletableFuture.failedFuture(
                         audited(e, context.caller(), RequestTraits.logNameOf(request)));
             }
-            return sendAndCatchUp(KeySpaceClient.STATE, context, route)
+            return retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route))
                     .thenCompose(unused -> attempt(request, context, route, attempt + 1));
         }
         return sendAndCatchUp(
@@ -206,15 +215,31 @@ public final class KeySpaceAccess {
     private CompletableFuture<KeySpaceResponse> sendAndCatchUp(
             KeySpaceRequest request, RequestContext context, ReplicaRoute route) {
         return route.send(request, context)
-                .thenCompose(response ->
-                        policy().isOlderThan(response.getPolicyVersion())
-                                ? catchUp(response.getPolicyVersion(), route, 1)
-                                        .thenApply(unused -> response)
-                                : CompletableFuture.completedFuture(response));
+                .thenCompose(response -> {
+                    PolicyVersion version = response.getPolicyVersion();
+                    if (!policy().isOlderThan(version)) {
+                        return CompletableFuture.completedFuture(response);
+                    }
+                    return retain(request, () -> catchUp(version, route, 1))
+                            .thenApply(unused -> response);
+                });
+    }
+
+    /** Counts the memory of a request during a wait. A request of less than a page always fits. */
+    private static <T> CompletableFuture<T> retain(
+            KeySpaceRequest request, Supplier<CompletableFuture<T>> wait) {
+        int sizeBytes = request.getSerializedSize() + RequestTraits.decodedBytesOf(request);
+        int pages = Math.min(sizeBytes / PAGE_BYTES, MAX_PAGES);
+        if (!WAITING_PAGES.tryAcquire(pages)) {
+            return CompletableFuture.failedFuture(EtcdError.TOO_MANY_REQUESTS.exception());
+        }
+        return Futures.started(wait)
+                .whenComplete((unused, unused2) -> WAITING_PAGES.release(pages));
     }
 
     /** Concurrent calls share a load, and start another one if it fails or is too old for them. */
-    private CompletableFuture<?> catchUp(PolicyVersion version, ReplicaRoute route, int attempt) {
+    private CompletableFuture<Boolean> catchUp(
+            PolicyVersion version, ReplicaRoute route, int attempt) {
         if (version.getNumber() == 0) {
             update(version, AuthPolicy.getDefaultInstance());
         }

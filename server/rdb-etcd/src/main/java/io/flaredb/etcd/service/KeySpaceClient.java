@@ -72,11 +72,7 @@ public final class KeySpaceClient {
     private final AtomicLong failedWrites = new AtomicLong();
 
     public KeySpaceClient(StoreNode node, Namespace namespace) {
-        this(node, namespace, EtcdRequestLimits.DEFAULT);
-    }
-
-    public KeySpaceClient(StoreNode node, Namespace namespace, EtcdRequestLimits limits) {
-        this(node, namespace, limits, /* hasOwnCa= */ false);
+        this(node, namespace, EtcdRequestLimits.DEFAULT, /* hasOwnCa= */ false);
     }
 
     /**

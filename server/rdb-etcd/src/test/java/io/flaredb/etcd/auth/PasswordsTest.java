@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
 import org.junit.jupiter.api.Test;
@@ -27,7 +28,9 @@ class PasswordsTest {
     private final Semaphore cpus = new Semaphore(1, true);
     private final List<Thread> threads = new ArrayList<>();
     private final Passwords passwords =
-            new Passwords(task -> threads.add(Thread.ofVirtual().start(task)), cpus, 8);
+            new Passwords(
+                    task -> threads.add(Thread.ofVirtual().start(task)),
+                    new Passwords.Capacity(cpus, 8, new AtomicInteger()));
 
     private static RequestContext from(int host) {
         return () -> CallerIdentity.ANONYMOUS.from(new InetSocketAddress("192.0.2." + host, 1));
@@ -77,6 +80,24 @@ class PasswordsTest {
         cpus.release();
         assertThat(guesses).noneMatch(CompletableFuture::join);
         assertThat(last.join()).isFalse();
+    }
+
+    @Test
+    void keySpacesShareTheQueueButEachHasReservedPlaces() {
+        List<Runnable> queued = new ArrayList<>();
+        var capacity = new Passwords.Capacity(cpus, 64, new AtomicInteger());
+        var flooded = new Passwords(queued::add, capacity);
+        var other = new Passwords(queued::add, capacity);
+        IntStream.range(0, 64)
+                .forEach(host -> {
+                    var unused = flooded.matches(WRONG, HASH, from(host));
+                });
+
+        assertThat(other.matches(WRONG, HASH, from(1))).isNotDone();
+        assertThatThrownBy(() -> other.matches(WRONG, HASH, from(2)))
+                .hasMessageContaining("too many requests");
+        queued.subList(0, 2).forEach(Runnable::run);
+        assertThat(other.matches(WRONG, HASH, from(2))).isNotDone();
     }
 
     @Test
