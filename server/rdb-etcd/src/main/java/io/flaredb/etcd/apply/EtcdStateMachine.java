@@ -170,7 +170,10 @@ public final class EtcdStateMachine implements StateMachineExtension {
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->
                         response.setAlarm(SpaceAlarms.change(update.state(), request.getAlarm()));
-                case POLICY_CHANGE -> new PolicyExecutor(update).execute(request.getPolicyChange());
+                case POLICY_CHANGE -> {
+                    new PolicyExecutor(update).execute(request.getPolicyChange());
+                    response.setPolicyVersion(ReplicaChecks.versionOf(update.state()));
+                }
                 case DUE_WORK -> doDueWork(request.getDueWork(), leases, update);
                 default ->
                         throw new IllegalArgumentException(

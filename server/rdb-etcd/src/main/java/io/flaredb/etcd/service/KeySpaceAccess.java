@@ -26,6 +26,7 @@ import io.grpc.StatusException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -221,7 +222,15 @@ public final class KeySpaceAccess {
                         return CompletableFuture.completedFuture(response);
                     }
                     return retain(request, () -> catchUp(version, route, 1))
-                            .thenApply(unused -> response);
+                            .handle((unused, error) -> {
+                                if (error == null) {
+                                    return response;
+                                }
+                                // A change may have been applied, which other errors would deny.
+                                throw request.hasPolicyChange()
+                                        ? EtcdError.TIMED_OUT.exception()
+                                        : new CompletionException(Futures.unwrap(error));
+                            });
                 });
     }
 

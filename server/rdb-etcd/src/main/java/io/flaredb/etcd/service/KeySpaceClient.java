@@ -272,7 +272,10 @@ public final class KeySpaceClient {
         long minRevision = returnedRevision.get();
         var local = send(read, ANY_REPLICA, context).thenApply(this::unwrap);
         if (!read.hasRange() && !read.hasTxn()) {
-            return local;
+            // A replica may lack a grant, or the policy that the leader has just named.
+            return knowsLeader() || (read.hasReadPolicy() && !hasReplica())
+                    ? repeatOnLeader(read, context, local)
+                    : local;
         }
         return local.handle((response, error) ->
                         error == null

@@ -2,26 +2,58 @@ package io.flaredb.etcd.service;
 
 import static io.flaredb.etcd.EtcdRequests.get;
 import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.service.KeySpaceClient.AS_NODE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestCaller;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.proto.AuthRoleGrantPermissionRequest;
+import io.flaredb.etcd.proto.AuthRoleRevokePermissionRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.Permission;
+import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
 class SerializableReadTest {
+    private static final ByteString KEY = ByteString.copyFromUtf8("k");
+    private static final RequestContext APP =
+            () -> CallerIdentity.ANONYMOUS.withTokenId(CallerIdentity.COMMON_NAME + "app");
+    private static final KeySpaceRequest READ =
+            KeySpaceRequest.newBuilder().setRange(get("k").setSerializable(true)).build();
+    private static final KeySpaceRequest GRANT =
+            requestOf(
+                    PolicyChange.newBuilder()
+                            .setGrantPermission(
+                                    AuthRoleGrantPermissionRequest.newBuilder()
+                                            .setName("app")
+                                            .setPerm(Permission.newBuilder().setKey(KEY))));
+    private static final KeySpaceRequest REVOKE =
+            requestOf(
+                    PolicyChange.newBuilder()
+                            .setRevokePermission(
+                                    AuthRoleRevokePermissionRequest.newBuilder()
+                                            .setRole("app")
+                                            .setKey(KEY)));
+
     @Test
     void followerReadsNothingOlderThanItHasReturnedAndContinuesWithoutALeader(
             @TempDir Path directory) {
@@ -30,9 +62,7 @@ class SerializableReadTest {
         admin.cluster().pauseScheduler("balance-replicas");
         admin.cluster().pauseScheduler("balance-leaders");
         try (StoreServer store = startStore(directory.resolve("second"), space)) {
-            var follower =
-                    new KeySpaceClient(
-                            store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            KeySpaceClient follower = clientOf(store);
             try (space;
                     admin) {
                 long storeId = store.node().identity().storeId();
@@ -53,9 +83,69 @@ class SerializableReadTest {
         }
     }
 
+    @Test
+    void followerAppliesItsOwnPolicyChangesAndTheGrantsOfOtherNodes(@TempDir Path directory) {
+        try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
+                FlareDb admin = space.connectNative()) {
+            admin.cluster().pauseScheduler("balance-replicas");
+            admin.cluster().pauseScheduler("balance-leaders");
+            try (StoreServer store = startStore(directory.resolve("second"), space)) {
+                long storeId = store.node().identity().storeId();
+                admin.cluster()
+                        .regions()
+                        .forEach(region -> admin.cluster().addPeer(region.id(), storeId));
+                TestCaller setup = new TestCaller(space.channel());
+                setup.addUser("root");
+                setup.addUser("app");
+                setup.enableAuth();
+                KeySpaceClient leader = clientOf(space.cluster().store());
+                KeySpaceClient follower = clientOf(store);
+                await().until(follower::knowsLeader);
+
+                for (int i = 0; i < 50; i++) {
+                    (i % 2 == 0 ? follower : leader).execute(GRANT, AS_NODE).join();
+                    follower.execute(READ, APP).join();
+                    follower.execute(REVOKE, AS_NODE).join();
+                    assertThatThrownBy(follower.execute(READ, APP)::join)
+                            .hasMessageEndingWith("permission denied");
+                }
+            }
+        }
+    }
+
+    @Test
+    void policyChangeIsAcknowledgedOnlyOnceThePortHasLoadedIt(@TempDir Path directory) {
+        try (TestKeySpace space = new TestKeySpace(directory)) {
+            new TestCaller(space.channel()).addUser("app");
+            KeySpaceClient port = clientOf(space.cluster().store());
+            KeySpaceClient other = clientOf(space.cluster().store());
+            port.execute(GRANT, AS_NODE).join();
+            assertThat(port.access().policy().stored().getRolesList())
+                    .anyMatch(role -> role.getKeyPermissionCount() == 1);
+
+            ReplicaRoute losesLeader =
+                    (request, context) ->
+                            request.hasReadPolicy()
+                                    ? CompletableFuture.failedFuture(
+                                            EtcdError.NO_LEADER.exception())
+                                    : other.execute(request, context);
+
+            assertThatThrownBy(port.access().send(REVOKE, AS_NODE, losesLeader)::join)
+                    .hasMessageEndingWith("request timed out");
+        }
+    }
+
+    private static KeySpaceClient clientOf(StoreServer store) {
+        return new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+    }
+
+    private static KeySpaceRequest requestOf(PolicyChange.Builder change) {
+        return KeySpaceRequest.newBuilder().setPolicyChange(change).build();
+    }
+
     private static long write(KeySpaceClient client) {
         var request = KeySpaceRequest.newBuilder().setPut(put("k", "v")).build();
-        return client.execute(request, KeySpaceClient.AS_NODE).join().getRevision();
+        return client.execute(request, AS_NODE).join().getRevision();
     }
 
     private static long read(KeySpaceClient client, long revision) {
@@ -63,7 +153,7 @@ class SerializableReadTest {
                 KeySpaceRequest.newBuilder()
                         .setRange(get("k").setSerializable(true).setRevision(revision))
                         .build();
-        return client.execute(request, KeySpaceClient.AS_NODE).join().getRevision();
+        return client.execute(request, AS_NODE).join().getRevision();
     }
 
     private static StoreServer startStore(Path directory, TestKeySpace space) {
