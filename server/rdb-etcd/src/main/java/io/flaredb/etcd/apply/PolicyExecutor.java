@@ -17,9 +17,9 @@ import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.User;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.NavigableMap;
-import java.util.TreeMap;
+import java.util.Map;
 
 /** Executes one change of the users and roles of a key space, with etcd's rules. */
 final class PolicyExecutor {
@@ -29,8 +29,11 @@ final class PolicyExecutor {
     private final KeySpaceUpdate update;
     private final AuthPolicy before;
     private final AuthPolicy.Builder policy;
-    private final NavigableMap<String, User> users = new TreeMap<>(PolicyValidator.NAME_ORDER);
-    private final NavigableMap<String, Role> roles = new TreeMap<>(PolicyValidator.NAME_ORDER);
+
+    // Comparing names is expensive. These keep the stored order, so sorting them takes one pass.
+    private final Map<String, User> users = new LinkedHashMap<>();
+    private final Map<String, Role> roles = new LinkedHashMap<>();
+
     private final long number;
     private boolean withdrawsAccess = true;
 
@@ -61,7 +64,14 @@ final class PolicyExecutor {
     }
 
     private void save() {
-        store(policy.addAllUsers(users.values()).addAllRoles(roles.values()).build());
+        store(policy.addAllUsers(sorted(users)).addAllRoles(sorted(roles)).build());
+    }
+
+    private static <T> List<T> sorted(Map<String, T> byName) {
+        return byName.keySet().stream()
+                .sorted(PolicyValidator.NAME_ORDER)
+                .map(byName::get)
+                .toList();
     }
 
     /** Replaces the whole policy with a valid one. */

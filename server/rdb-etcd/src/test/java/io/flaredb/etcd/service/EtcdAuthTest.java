@@ -434,6 +434,16 @@ class EtcdAuthTest {
     }
 
     @Test
+    void rolesAreListedInTheOrderOfTheirUtf8Bytes() {
+        for (String role : List.of("😀", "b", "\uFFFD", "a")) {
+            local.auth().roleAdd(AuthRoleAddRequest.newBuilder().setName(role).build());
+        }
+
+        assertThat(local.auth().roleList(AuthRoleListRequest.getDefaultInstance()).getRolesList())
+                .containsExactly("a", "b", "\uFFFD", "😀");
+    }
+
+    @Test
     void nameMayHaveAnyCharacters() {
         TestCaller root = enableWithApp();
         root.addOwnerOfPrefix("é .1.2.+%");
