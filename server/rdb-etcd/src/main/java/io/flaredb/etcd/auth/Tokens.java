@@ -5,7 +5,6 @@ import com.google.common.cache.CacheBuilder;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.proto.User;
-import io.flaredb.rpc.time.TimeSource;
 import java.net.URLDecoder;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
@@ -22,29 +21,22 @@ import org.jspecify.annotations.Nullable;
 public final class Tokens {
     private static final int MAX_VERIFIED = 16_384;
 
-    /** The user, the policy number, the time of issue in milliseconds, and the signature. */
+    /** The user, the policy number and the signature. */
     private static final Pattern FORMAT =
-            Pattern.compile("(([\\w.*+%-]{1,1536})\\.(\\d{1,18})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
+            Pattern.compile("(([\\w.*+%-]{1,1536})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
 
     /** The content of a token with a valid signature. */
     private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}
 
-    private final TimeSource clock;
     private final Cache<String, Claims> verified =
             CacheBuilder.newBuilder().maximumSize(MAX_VERIFIED).build();
 
-    public Tokens(TimeSource clock) {
-        this.clock = clock;
-    }
-
-    /** Returns a new token. The policy must be enabled. */
+    /** Returns the token of a user. The policy must be enabled. */
     public String issue(String user, Policy policy) {
         return sign(
                 URLEncoder.encode(user, StandardCharsets.UTF_8)
                         + '.'
                         + policy.version().getNumber()
-                        + '.'
-                        + clock.currentTimeMillis()
                         + '.',
                 policy);
     }
@@ -67,7 +59,7 @@ public final class Tokens {
         Matcher parts = FORMAT.matcher(token);
         return parts.matches()
                 ? parts.group(1)
-                        + Hashing.sha256().hashString(parts.group(5), StandardCharsets.UTF_8)
+                        + Hashing.sha256().hashString(parts.group(4), StandardCharsets.UTF_8)
                 : null;
     }
 

@@ -15,7 +15,6 @@ import io.flaredb.etcd.proto.PolicyVersion;
 import io.flaredb.etcd.proto.User;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
@@ -58,14 +57,13 @@ public final class KeySpaceAccess {
 
     private final AccessControl cluster;
     private final boolean isOpen;
-    private final Tokens tokens;
+    private final Tokens tokens = new Tokens();
     private final AtomicReference<@Nullable CompletableFuture<?>> load = new AtomicReference<>();
     private volatile Policy policy = Policy.EMPTY; // written under the lock of this object
 
-    KeySpaceAccess(ServerEnvironment environment, boolean hasOwnCa) {
-        cluster = environment.accessControl();
+    KeySpaceAccess(AccessControl cluster, boolean hasOwnCa) {
+        this.cluster = cluster;
         isOpen = hasOwnCa || !cluster.isEnabled();
-        tokens = new Tokens(environment.clock());
     }
 
     AccessControl cluster() {

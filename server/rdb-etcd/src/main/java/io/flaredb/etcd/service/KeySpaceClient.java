@@ -80,7 +80,7 @@ public final class KeySpaceClient {
      */
     public KeySpaceClient(
             StoreNode node, Namespace namespace, EtcdRequestLimits limits, boolean hasOwnCa) {
-        this.access = new KeySpaceAccess(node.environment(), hasOwnCa);
+        this.access = new KeySpaceAccess(node.environment().accessControl(), hasOwnCa);
         this.limits = limits;
         this.node = node;
         this.namespace = namespace;

@@ -5,11 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.PolicyVersion;
 import io.flaredb.etcd.proto.User;
-import io.flaredb.rpc.time.TimeSource;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class TokensTest {
@@ -24,10 +21,7 @@ class TokensTest {
     private static final Policy POLICY =
             new Policy(PolicyVersion.newBuilder().setNumber(5).build(), STORED);
 
-    private final AtomicLong nowMillis = new AtomicLong(1_000);
-    private final TimeSource clock =
-            new TimeSource(nowMillis::get, () -> TimeUnit.MILLISECONDS.toNanos(nowMillis.get()));
-    private final Tokens tokens = new Tokens(clock);
+    private final Tokens tokens = new Tokens();
     private final String token = tokens.issue("app", POLICY);
     private final String id = idOf(token);
 
@@ -36,20 +30,14 @@ class TokensTest {
     }
 
     @Test
-    void oldTokenIsValidOnANodeThatHasNeverSeenIt() {
-        nowMillis.addAndGet(TimeUnit.DAYS.toMillis(100));
-
-        assertThat(new Tokens(clock).userOf(id, POLICY)).isEqualTo(APP);
+    void tokenIsValidOnANodeThatHasNeverSeenIt() {
+        assertThat(new Tokens().userOf(id, POLICY)).isEqualTo(APP);
     }
 
     @Test
     void neitherAnAlteredTokenNorItsIdIsAccepted() {
         for (String forged :
-                List.of(
-                        id,
-                        token.replace("app.", "root."),
-                        token.replace(".5.", ".6."),
-                        token.replace(".1000.", ".1001."))) {
+                List.of(id, token.replace("app.", "root."), token.replace(".5.", ".6."))) {
             assertThat(tokens.userOf(idOf(forged), POLICY)).isNull();
             assertThat(tokens.isNewerThan(idOf(forged), POLICY)).isFalse();
         }
@@ -62,6 +50,6 @@ class TokensTest {
         assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
 
         assertThat(tokens.userOf(id, restored)).isNull();
-        assertThat(new Tokens(clock).userOf(id, restored)).isNull();
+        assertThat(new Tokens().userOf(id, restored)).isNull();
     }
 }

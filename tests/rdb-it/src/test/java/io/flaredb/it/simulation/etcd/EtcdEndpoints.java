@@ -75,7 +75,7 @@ final class EtcdEndpoints {
                 cluster.network,
                 process,
                 port,
-                caller.identity(cluster.world),
+                caller.identity(),
                 method,
                 timeoutNanos,
                 onResponse);

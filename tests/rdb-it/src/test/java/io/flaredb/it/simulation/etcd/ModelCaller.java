@@ -4,7 +4,6 @@ import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AuthPolicy;
-import io.flaredb.it.simulation.world.World;
 import io.flaredb.rpc.auth.CallerIdentity;
 import java.util.List;
 import java.util.Objects;
@@ -26,11 +25,8 @@ record ModelCaller(String name, @Nullable ModelPolicy login) {
                     Reply.of(EtcdError.INVALID_AUTH_TOKEN),
                     Reply.of(EtcdError.PERMISSION_DENIED));
 
-    /**
-     * Returns what the port's authenticator would attach to the call. A token is signed anew, so it
-     * never expires.
-     */
-    CallerIdentity identity(World world) {
+    /** Returns what the port's authenticator would attach to the call. */
+    CallerIdentity identity() {
         if (login == null) {
             return CallerIdentity.ANONYMOUS.withTokenId(
                     name.isEmpty() ? "" : CallerIdentity.COMMON_NAME + name);
@@ -39,7 +35,7 @@ record ModelCaller(String name, @Nullable ModelPolicy login) {
                 new Policy(
                         login.version(),
                         AuthPolicy.newBuilder().setTokenKey(login.tokenKey()).build());
-        String token = new Tokens(world.clock(0)).issue(name, policy);
+        String token = new Tokens().issue(name, policy);
         return CallerIdentity.ANONYMOUS.withTokenId(Objects.requireNonNull(Tokens.idOf(token)));
     }
 
