@@ -66,7 +66,7 @@ final class CasBatchCommand extends ClientCommand {
             description = "Require that a key is at VERSION, without changing it. Repeatable.")
     private List<String> checks = new ArrayList<>();
 
-    @Mixin private ExpiryOptions expiryOptions;
+    @Mixin private ExpiryOptions.OfUpsert expiryOptions;
 
     record AppliedJson(boolean swapped, List<KeyVersionJson> versions) {}
 

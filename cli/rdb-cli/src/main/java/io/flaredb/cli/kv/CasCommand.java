@@ -89,7 +89,7 @@ public final class CasCommand extends CommandGroup {
                                 + " 'any', the key is written regardless of its version.")
         private OptionalLong expected;
 
-        @Mixin private ExpiryOptions expiryOptions;
+        @Mixin private ExpiryOptions.OfUpsert expiryOptions;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
@@ -129,7 +129,7 @@ public final class CasCommand extends CommandGroup {
                 description = "The number to add; may be negative. Default: 1.")
         private long delta;
 
-        @Mixin private ExpiryOptions expiryOptions;
+        @Mixin private ExpiryOptions.OfUpsert expiryOptions;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {

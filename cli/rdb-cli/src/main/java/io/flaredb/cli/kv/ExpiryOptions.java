@@ -14,9 +14,9 @@ import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
 /** The options with which a CAS write sets or clears the expiry of its keys. */
-final class ExpiryOptions {
+class ExpiryOptions {
     @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
+    CommandSpec mixee;
 
     @Option(
             names = "--ttl",
@@ -25,13 +25,6 @@ final class ExpiryOptions {
             description =
                     "Delete the key after this time, from 1ms to 3650d. Units: ms, s, m, h, d. Default: the key keeps its deadline or lease.")
     private @Nullable Duration ttl;
-
-    @Option(
-            names = "--ttl-if-created",
-            paramLabel = "DURATION",
-            converter = TtlConverter.OfKey.class,
-            description = "Like --ttl, but only if the write creates the key.")
-    private @Nullable Duration ttlIfCreated;
 
     @Option(
             names = "--lease",
@@ -44,19 +37,12 @@ final class ExpiryOptions {
     private boolean noTtl;
 
     Expiry expiry() {
-        if (Stream.of(ttl != null, ttlIfCreated != null, lease != null, noTtl)
-                        .filter(given -> given)
-                        .count()
-                > 1) {
+        if (countGiven() > 1) {
             throw new ParameterException(
-                    mixee.commandLine(),
-                    "specify only one of --ttl, --ttl-if-created, --lease and --no-ttl");
+                    mixee.commandLine(), "specify only one of --ttl, --lease and --no-ttl");
         }
         if (ttl != null) {
             return Expiry.after(ttl);
-        }
-        if (ttlIfCreated != null) {
-            return Expiry.afterIfCreated(ttlIfCreated);
         }
         if (lease != null) {
             return Expiry.lease(lease);
@@ -66,10 +52,34 @@ final class ExpiryOptions {
 
     /** Returns an expiry that changes an existing key. */
     Expiry newExpiry() {
-        if (ttl == null && lease == null && !noTtl) {
+        if (countGiven() == 0) {
             throw new ParameterException(mixee.commandLine(), "specify --ttl, --lease or --no-ttl");
         }
         return expiry();
+    }
+
+    long countGiven() {
+        return Stream.of(ttl != null, lease != null, noTtl).filter(given -> given).count();
+    }
+
+    /** The options of a write that may create its key. */
+    static final class OfUpsert extends ExpiryOptions {
+        @Option(
+                names = "--ttl-if-created",
+                paramLabel = "DURATION",
+                converter = TtlConverter.OfKey.class,
+                description = "Like --ttl, but only if the write creates the key.")
+        private @Nullable Duration ttlIfCreated;
+
+        @Override
+        Expiry expiry() {
+            if (ttlIfCreated != null && countGiven() > 0) {
+                throw new ParameterException(
+                        mixee.commandLine(),
+                        "--ttl-if-created cannot be combined with --ttl, --lease or --no-ttl");
+            }
+            return ttlIfCreated == null ? super.expiry() : Expiry.afterIfCreated(ttlIfCreated);
+        }
     }
 
     /** Parses a lease ID. */

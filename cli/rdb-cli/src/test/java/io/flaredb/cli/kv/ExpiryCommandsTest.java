@@ -75,6 +75,17 @@ class ExpiryCommandsTest {
     }
 
     @Test
+    void offersATtlForANewKeyOnlyWhereAKeyCanBeCreated() {
+        assertThat(output("cas expire --help"))
+                .contains("--ttl")
+                .doesNotContain("--ttl-if-created");
+        for (String command : new String[] {"put", "increment", "batch"}) {
+            assertThat(output("cas " + command + " --help")).contains("--ttl-if-created");
+        }
+        assertThat(run("cas increment a --ttl-if-created 1h --no-ttl").exitCode()).isEqualTo(2);
+    }
+
+    @Test
     void attachesShowsAndRevokesALease() {
         String id = output("lease grant --ttl 1h").strip();
         output("cas batch --put a 0 x --put b any y --lease " + id);
