@@ -78,7 +78,7 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
             Item item = new Item(deadlineMillis, key, currentScan);
             byKey.put(key, item);
             byDeadline.add(item);
-            usedBytes += sizeOf(item);
+            usedBytes += sizeOf(key);
             trim();
         }
     }
@@ -174,10 +174,10 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
     private synchronized void remove(Item item) {
         byKey.remove(item.key());
         byDeadline.remove(item);
-        usedBytes -= sizeOf(item);
+        usedBytes -= sizeOf(item.key());
     }
 
-    private static int sizeOf(Item item) {
-        return ENTRY_BYTES + item.key().size();
+    static int sizeOf(Bytes key) {
+        return ENTRY_BYTES + key.size();
     }
 }

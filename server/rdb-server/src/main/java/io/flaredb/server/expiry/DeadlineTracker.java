@@ -26,8 +26,11 @@ final class DeadlineTracker implements AutoCloseable {
     /** Enough to overlap replication with apply, and few enough not to delay client writes. */
     private static final int MAX_IN_FLIGHT = 2;
 
-    /** An entry with so few reserved keys is not counted, so that its wait delays no other key. */
-    private static final int MAX_UNCOUNTED_KEYS = 16;
+    /**
+     * Up to this total, entries that wait for reservations do not count as in flight, so they delay
+     * no other key. Without a limit, each scan would queue the waiting keys again.
+     */
+    private static final int MAX_WAITING_BYTES = 1 << 20;
 
     /**
      * Client writes wait while an entry is applied, which takes a few milliseconds at this size.
@@ -47,6 +50,7 @@ final class DeadlineTracker implements AutoCloseable {
     private final DeadlineQueue queue;
     private final Runnable unsubscribe;
     private final AtomicInteger inFlight = new AtomicInteger();
+    private final AtomicInteger waitingBytes = new AtomicInteger();
     private volatile long nextScanNanos;
     private volatile boolean scanning;
     private volatile boolean closed;
@@ -130,11 +134,13 @@ final class DeadlineTracker implements AutoCloseable {
             startOver();
             return;
         }
-        int slots = isReserved && due.size() <= MAX_UNCOUNTED_KEYS ? 0 : 1;
+        int bytes = isReserved ? due.stream().mapToInt(DeadlineQueue::sizeOf).sum() : 0;
+        int slots = isReserved && waitingBytes.addAndGet(bytes) <= MAX_WAITING_BYTES ? 0 : 1;
         inFlight.addAndGet(slots);
         (isReserved ? source.proposeReserved(tenure, due, command) : tenure.propose(command))
                 .whenComplete((applied, failure) -> {
                     inFlight.addAndGet(-slots);
+                    waitingBytes.addAndGet(-bytes);
                     if (failure != null) {
                         log.debug(
                                 "expiry in region {} failed and will be retried: {}",

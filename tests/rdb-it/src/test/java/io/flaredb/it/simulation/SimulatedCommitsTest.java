@@ -27,12 +27,14 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.WriteBarrier;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
+import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -567,6 +569,34 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     complete(reserveForUpdate("c", 2, 5_000));
                     cluster.world.run(3 * SECOND);
                     assertThat(keys.stream().map(this::version)).containsExactly(1L, 0L, 1L, 0L);
+                });
+    }
+
+    private void putWithTtl(String prefix, int count, int ttlMillis) {
+        var ttl = new ExpiryChange.After(ttlMillis);
+        List<CasStep> steps =
+                IntStream.range(0, count)
+                        .<CasStep>mapToObj(
+                                i -> new CasStep.Swap(Bytes.utf8(prefix + i), 0, Bytes.EMPTY, ttl))
+                        .toList();
+        complete(leaderOf("a").propose(new RaftCommand.Write(new Command.CasBatch(steps))));
+    }
+
+    @Test
+    void reservedRangeWithManyDueKeysDoesNotDelayTheExpiryOfOthers() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    for (int i = 0; i < 4; i++) {
+                        putWithTtl("q" + i + "/", 100, 600 + 200 * i);
+                    }
+                    putWithTtl("z", 1, 1_400);
+                    complete(reserveScan(1, 1_000, false, true));
+                    cluster.world.run(17 * SECOND / 10);
+                    assertThat(List.of(version("q0/0"), version("z0"))).containsExactly(1L, 0L);
+                    cluster.world.run(SECOND);
+                    assertThat(version("q3/99")).isZero();
                 });
     }
 
