@@ -16,7 +16,7 @@ import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.RecipeMemory;
+import io.flaredb.server.admission.UserMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
 import io.grpc.Status;
@@ -46,7 +46,7 @@ final class RecipeCall {
     private final EtcdWatchDispatcher watches;
     private final RequestContext context;
     private final RequestContext abortableContext;
-    private final RecipeMemory memory;
+    private final UserMemoryBudget memory;
     private final Runnable releaseAdmission = AdmissionControl.earlyRelease();
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
     private volatile @Nullable Thread waiter;
@@ -59,7 +59,7 @@ final class RecipeCall {
             EtcdWatchDispatcher watches,
             CallerIdentity caller,
             String logName,
-            RecipeMemory memory) {
+            UserMemoryBudget memory) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
@@ -87,7 +87,7 @@ final class RecipeCall {
         int growthBytes =
                 requestBytes + (sizeBytes > UNCOUNTED_BYTES ? 2 * sizeBytes : 0) - reservedBytes;
         if (growthBytes > 0) {
-            if (!memory.tryReserve(context.caller(), growthBytes)) {
+            if (!memory.tryReserve(context.caller().userName(), growthBytes)) {
                 throw EtcdError.TOO_MANY_REQUESTS.exception();
             }
             reservedBytes += growthBytes;
@@ -102,7 +102,7 @@ final class RecipeCall {
         while (abortStatus.get() == null) {
             LockSupport.park(this);
         }
-        memory.release(context.caller(), reservedBytes);
+        memory.release(context.caller().userName(), reservedBytes);
     }
 
     /** Returns an error that etcd reports with the code UNKNOWN. */

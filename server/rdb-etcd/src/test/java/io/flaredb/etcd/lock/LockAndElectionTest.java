@@ -37,7 +37,7 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.admission.RecipeMemory;
+import io.flaredb.server.admission.UserMemoryBudget;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.nio.file.Path;
@@ -131,8 +131,8 @@ class LockAndElectionTest {
                                 new EtcdKvService(client, binder, PageMemory.OF_PROCESS),
                                 new EtcdLeaseService(client, binder),
                                 watches,
-                                new RecipeMemory(5_000),
-                                new RecipeMemory(10_000));
+                                new UserMemoryBudget(5_000),
+                                new UserMemoryBudget(10_000));
                 var server =
                         RpcServer.start(
                                 ANY_PORT,
@@ -252,16 +252,16 @@ class LockAndElectionTest {
                 watches,
                 CallerIdentity.current(),
                 "EtcdLock",
-                new RecipeMemory(1));
+                new UserMemoryBudget(1));
     }
 
     @Test
     void oneUserLeavesMemoryForTheCallsOfOthers() {
-        RecipeMemory memory = new RecipeMemory(100);
+        UserMemoryBudget memory = new UserMemoryBudget(100);
 
-        assertThat(memory.tryReserve(CallerIdentity.user("a"), 75)).isTrue();
-        assertThat(memory.tryReserve(CallerIdentity.user("a"), 1)).isFalse();
-        assertThat(memory.tryReserve(CallerIdentity.user("b"), 25)).isTrue();
+        assertThat(memory.tryReserve("a", 75)).isTrue();
+        assertThat(memory.tryReserve("a", 1)).isFalse();
+        assertThat(memory.tryReserve("b", 25)).isTrue();
     }
 
     @Test

@@ -14,7 +14,7 @@ import io.flaredb.proto.kv.RenewLockResponse;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.admission.RecipeMemory;
+import io.flaredb.server.admission.UserMemoryBudget;
 import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -49,10 +49,10 @@ public final class LockProxy {
     private final KvProxy forwarding;
     private final KvAuthorizer authorizer;
     private final long maxBytes;
-    private final RecipeMemory callMemory;
+    private final UserMemoryBudget callMemory;
 
     /** Separate, so that new calls cannot take the memory for the views of the waiting ones. */
-    private final RecipeMemory viewMemory;
+    private final UserMemoryBudget viewMemory;
 
     private final AtomicInteger waiters = new AtomicInteger();
     private final MetricGroup metrics;
@@ -72,8 +72,8 @@ public final class LockProxy {
         this.forwarding = forwarding;
         this.authorizer = new KvAuthorizer(environment.accessControl());
         this.maxBytes = maxBytes;
-        this.callMemory = new RecipeMemory(maxBytes / 3 * 2);
-        this.viewMemory = new RecipeMemory(maxBytes / 3);
+        this.callMemory = new UserMemoryBudget(maxBytes / 3 * 2);
+        this.viewMemory = new UserMemoryBudget(maxBytes / 3);
         this.metrics = environment.newMetricGroup();
         metrics.gauge("flaredb.lock.waiters", "gRPC calls that wait for a lock", waiters::get);
     }
@@ -89,7 +89,7 @@ public final class LockProxy {
                         + 2 * request.getSerializedSize()
                         + NAME_COPIES * request.getName().size();
         int needed = (int) Math.min(sizeBytes, maxBytes / 2); // the largest value fits any heap
-        if (!callMemory.tryReserve(caller, needed)) {
+        if (!callMemory.tryReserve(caller.userName(), needed)) {
             responder.fail(exhausted("too many calls wait for locks", maxBytes / 3 * 2));
             return;
         }
@@ -105,15 +105,15 @@ public final class LockProxy {
                                 cancellation),
                 () -> {
                     waiters.decrementAndGet();
-                    callMemory.release(caller, needed);
+                    callMemory.release(caller.userName(), needed);
                 },
                 responder);
     }
 
     private void resizeViews(CallerIdentity caller, int changeBytes) {
         if (changeBytes <= 0) {
-            viewMemory.release(caller, -changeBytes);
-        } else if (!viewMemory.tryReserve(caller, changeBytes)) {
+            viewMemory.release(caller.userName(), -changeBytes);
+        } else if (!viewMemory.tryReserve(caller.userName(), changeBytes)) {
             throw new ViewTooLargeException();
         }
     }

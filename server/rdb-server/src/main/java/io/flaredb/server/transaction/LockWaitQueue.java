@@ -13,6 +13,7 @@ import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.admission.TieredMemoryBudget;
+import io.flaredb.server.admission.UserMemoryBudget;
 import io.flaredb.storage.cas.CasStep;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Timer;
@@ -46,8 +47,9 @@ public final class LockWaitQueue {
     private final TieredMemoryBudget budget;
 
     // They are separate, so that users who may only read cannot displace the others.
-    private final ReservationBudget writerReservations;
-    private final ReservationBudget readerReservations;
+    private final UserMemoryBudget writerReservations;
+    private final UserMemoryBudget readerReservations;
+    private final long maxUserBytes;
 
     private final FinishBatcher finishes;
     private final Duration maxWait;
@@ -66,8 +68,9 @@ public final class LockWaitQueue {
         this.thread = thread;
         this.nanoClock = nanoClock;
         this.budget = new TieredMemoryBudget(maxBytes - maxBytes / 2);
-        this.writerReservations = new ReservationBudget((int) (maxBytes / 4));
-        this.readerReservations = new ReservationBudget((int) (maxBytes / 4));
+        this.maxUserBytes = maxBytes / 8;
+        this.writerReservations = new UserMemoryBudget(maxBytes / 4, maxUserBytes);
+        this.readerReservations = new UserMemoryBudget(maxBytes / 4, maxUserBytes);
         this.finishes = new FinishBatcher(thread);
         this.maxWait = maxWait;
         this.waitTime =
@@ -223,7 +226,7 @@ public final class LockWaitQueue {
             BooleanSupplier isCancelled,
             Runnable checkTenure) {
         reservingReads.increment();
-        ReservationBudget memory = mayWrite ? writerReservations : readerReservations;
+        UserMemoryBudget memory = mayWrite ? writerReservations : readerReservations;
         return new ReservingRead(
                 priority, user, mayWrite, memory, nanoClock.getAsLong(), isCancelled, checkTenure);
     }
@@ -235,7 +238,7 @@ public final class LockWaitQueue {
     public CompletableFuture<Boolean> reserve(
             TransactionTable table, ReservingRead read, Footprint keys, int sizeBytes) {
         int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
-        if (!read.budget().tryAcquire(read.user(), waitingBytes)) {
+        if (waitingBytes > maxUserBytes || !read.budget().tryReserve(read.user(), waitingBytes)) {
             return CompletableFuture.completedFuture(false);
         }
         CompletableFuture<Boolean> granted = new CompletableFuture<>();

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
+import io.flaredb.server.admission.UserMemoryBudget;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,13 +50,16 @@ final class ReadReservations {
 
         final Rank rank;
         final long id;
-        final ReservationBudget budget;
+        final UserMemoryBudget budget;
         Duration maxDuration = MAX_SHARED;
         int sizeBytes;
         long expiresAtNanos;
         @Nullable UUID preparedAs;
 
-        Reservation(Rank rank, long id, ReservationBudget budget) {
+        /** When it first delayed a read. */
+        @Nullable Long excludesSinceNanos;
+
+        Reservation(Rank rank, long id, UserMemoryBudget budget) {
             this.rank = rank;
             this.id = id;
             this.budget = budget;
@@ -101,7 +105,7 @@ final class ReadReservations {
                 byRank.computeIfAbsent(
                         rank,
                         unused -> new Reservation(rank, priority.getTimestamp(), read.budget()));
-        if (reservation.budget.tryAcquire(rank.user(), sizeBytes + READ_OVERHEAD_BYTES)) {
+        if (reservation.budget.tryReserve(rank.user(), sizeBytes + READ_OVERHEAD_BYTES)) {
             reservation.sizeBytes += sizeBytes + READ_OVERHEAD_BYTES;
             List<KeyRange> ranges = new ArrayList<>(keys.ranges());
             keys.readKeys().forEach(key -> ranges.add(new KeyRange(key, key.next())));

@@ -1,6 +1,7 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.proto.kv.TransactionPriority;
+import io.flaredb.server.admission.UserMemoryBudget;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
@@ -15,7 +16,7 @@ public record ReservingRead(
         TransactionPriority priority,
         String user,
         boolean mayWrite,
-        ReservationBudget budget,
+        UserMemoryBudget budget,
         long startNanos,
         BooleanSupplier isCancelled,
         Runnable checkTenure) {
