@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * reserves nothing. Thread-safe.
  */
 final class ReadReservations {
-    // The longest times for which reservations delay a write. A shared one needs no write
+    // The longest times for which a reservation delays a request. A shared one needs no write
     // permission.
     static final Duration MAX_SHARED = Duration.ofSeconds(2);
     static final Duration MAX_EXCLUSIVE = Duration.ofSeconds(5);
@@ -73,6 +73,23 @@ final class ReadReservations {
                 return Conflict.SHARED;
             }
             return order < 0 && isWritten(exclusive, write) ? Conflict.EXCLUSIVE : Conflict.NONE;
+        }
+
+        /**
+         * Updates do not queue behind a user who may only read, so they must not delay that user.
+         */
+        boolean excludes(Footprint read, Rank reader, boolean mayWrite) {
+            return rank.compareTo(reader) < 0
+                    && (mayWrite || !rank.isByArrival())
+                    && overlaps(exclusive, read.readKeys(), read.ranges());
+        }
+
+        /** Records that it delays a read, and returns whether it has done so for too long. */
+        boolean delayRead(long nowNanos) {
+            if (excludesSinceNanos == null) {
+                excludesSinceNanos = nowNanos;
+            }
+            return nowNanos - excludesSinceNanos >= MAX_EXCLUSIVE.toNanos();
         }
     }
 
@@ -167,13 +184,13 @@ final class ReadReservations {
     }
 
     /**
-     * Returns whether an older reservation expects to write what a read would return. Updates do
-     * not queue behind a user who may only read, so they must not delay that user either.
+     * Returns whether an older reservation expects to write what a read would return. First revokes
+     * the ones that have delayed reads for as long as they may. Each has its own time, because the
+     * reads of a long queue would otherwise revoke every new holder at once.
      */
-    synchronized boolean excludes(Footprint read, Rank rank, boolean mayWrite) {
-        return byRank.headMap(rank).values().stream()
-                .filter(each -> mayWrite || !each.rank.isByArrival())
-                .anyMatch(each -> overlaps(each.exclusive, read.readKeys(), read.ranges()));
+    synchronized boolean excludes(Footprint read, Rank rank, boolean mayWrite, long nowNanos) {
+        remove(each -> each.excludes(read, rank, mayWrite) && each.delayRead(nowNanos));
+        return byRank.values().stream().anyMatch(each -> each.excludes(read, rank, mayWrite));
     }
 
     /** Returns whether one reservation conflicts with a write. */

@@ -298,7 +298,8 @@ final class RegionWaitQueue {
                             RegionErrors.serverIsBusy(
                                     Duration.ZERO,
                                     "older transactions or updates are waiting for the same keys"));
-        } else if (!reservations.excludes(waiting.footprint(), waiting.rank(), read.mayWrite())
+        } else if (!reservations.excludes(
+                        waiting.footprint(), waiting.rank(), read.mayWrite(), nowNanos)
                 && waiters.stream().noneMatch(write -> precedes(write, waiting, nowNanos))) {
             if (read.isCancelled().getAsBoolean()) { // it has kept the rank for a retry until now
                 waiting.granted().completeExceptionally(new BlockedException());

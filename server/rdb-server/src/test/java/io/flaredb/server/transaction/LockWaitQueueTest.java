@@ -198,6 +198,37 @@ class LockWaitQueueTest {
         assertThat(write).succeedsWithin(FOREVER);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void transactionThatKeepsReadingDelaysAReadForALimitedTime(boolean isUpdate) {
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "ann", transaction(1), KEY).join();
+        var read = reserve(queue, "bob", transaction(2).setByArrival(isUpdate), KEY);
+
+        nowNanos.set(ReadReservations.MAX_EXCLUSIVE.toNanos() - 1);
+        reserve(queue, "ann", transaction(1), Bytes.utf8("other")).join();
+        assertThat(read).isNotDone();
+
+        nowNanos.incrementAndGet();
+        reserve(queue, "ann", transaction(1), KEY).join();
+        assertThat(read).isCompleted();
+    }
+
+    @Test
+    void readThatHasWaitedLongLeavesTheNextHolderItsFullTime() {
+        LockWaitQueue queue = queueWithManualTime();
+        long turnNanos = ReadReservations.MAX_EXCLUSIVE.toNanos();
+        reserve(queue, "ann", transaction(1), KEY).join();
+        var second = reserve(queue, "bob", transaction(2), KEY);
+        var third = reserve(queue, "eve", transaction(3), KEY);
+        nowNanos.set(turnNanos);
+        second.join();
+
+        nowNanos.set(2 * turnNanos - 1);
+        reserve(queue, "bob", transaction(2), Bytes.utf8("other")).join();
+        assertThat(third).isNotDone();
+    }
+
     @Test
     void userWhoGuessesATimestampCannotEndOrUseItsReservation() {
         release();
