@@ -44,6 +44,7 @@ final class LockWaiter<R> {
     final CompletableFuture<Boolean> removed = new CompletableFuture<>();
 
     boolean running;
+    boolean deferred;
     boolean delayedByReservation;
     private final Supplier<CompletableFuture<R>> operation;
     private final @Nullable Duration timeout; // of the caller
@@ -71,6 +72,21 @@ final class LockWaiter<R> {
 
     boolean isPrepare() {
         return command instanceof Command.Prepare;
+    }
+
+    /** Returns whether the state machine blocks a command if its log entry has done much work. */
+    static boolean isDeferrable(@Nullable Command command) {
+        return command instanceof Command.CasExpire || command instanceof Command.CasDeleteRange;
+    }
+
+    /** A deferral restarts the maximum wait, because a rejected command would lose its place. */
+    void onBlocked(Duration maxWait, long nowNanos) {
+        running = false;
+        deferred = isDeferrable(command);
+        if (deferred) {
+            delayedUntilNanos = nowNanos;
+        }
+        rejectIfLate(maxWait, nowNanos);
     }
 
     boolean isWaiting() {

@@ -63,6 +63,8 @@ final class RegionWaitQueue {
     /** Whether a new transaction may have to wait for one of the waiters. */
     private volatile boolean isContended = true;
 
+    private volatile boolean hasDeferred;
+
     RegionWaitQueue(
             TransactionTable table,
             ScheduledExecutorService thread,
@@ -81,6 +83,7 @@ final class RegionWaitQueue {
      */
     boolean delays(Command command, WaitPolicy policy) {
         return (command instanceof Command.Prepare && (isContended || policy.hasPriority()))
+                || (hasDeferred && LockWaiter.isDeferrable(command))
                 || conflictOf(command, policy) != ReadReservations.Conflict.NONE;
     }
 
@@ -201,6 +204,7 @@ final class RegionWaitQueue {
                 !waiters.stream()
                         .allMatch(waiter ->
                                 waiter.result.isDone() || (waiter.isPrepare() && waiter.running));
+        hasDeferred = waiters.stream().anyMatch(waiter -> waiter.deferred);
         if (waiters.isEmpty() && reads.isEmpty() && reservations.isEmpty()) {
             onIdle.accept(this);
         } else {
@@ -214,10 +218,14 @@ final class RegionWaitQueue {
     }
 
     private void startUnblocked(long nowNanos) {
+        // Deferrable commands start in rounds, so that the oldest are the first of their log entry.
+        boolean isInRound =
+                waiters.stream()
+                        .anyMatch(each -> each.deferred && each.running && !each.result.isDone());
         LockSet ahead = new LockSet();
         for (LockWaiter<?> waiter : waiters) {
             if (!waiter.isPrepare()) {
-                advance(waiter, false, nowNanos);
+                advance(waiter, isInRound && LockWaiter.isDeferrable(waiter.command), nowNanos);
                 if (!waiter.result.isDone() && !waiter.delayedByReservation) {
                     ahead.add(waiter.footprint);
                 }
@@ -279,8 +287,7 @@ final class RegionWaitQueue {
     }
 
     private void retry(LockWaiter<?> waiter) {
-        waiter.running = false;
-        waiter.rejectIfLate(maxWait, nanoClock.getAsLong());
+        waiter.onBlocked(maxWait, nanoClock.getAsLong());
         requestPass();
     }
 

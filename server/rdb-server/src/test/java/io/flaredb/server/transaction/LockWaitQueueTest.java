@@ -14,13 +14,16 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -138,11 +141,15 @@ class LockWaitQueueTest {
     }
 
     private LockWaitQueue queueWithManualTime() {
+        return queueWithManualTime(FOREVER);
+    }
+
+    private LockWaitQueue queueWithManualTime(Duration maxWait) {
         return new LockWaitQueue(
                 thread,
                 nowNanos::get,
                 1 << 20,
-                FOREVER,
+                maxWait,
                 new MetricGroup(new SimpleMeterRegistry()));
     }
 
@@ -289,6 +296,60 @@ class LockWaitQueueTest {
                                                 : CompletableFuture.completedFuture(
                                                         attempts.get()));
         assertThat(write.join()).isEqualTo(3);
+    }
+
+    /** Adds each attempt to {@code attempts}, where the test decides its outcome. */
+    private CompletableFuture<Boolean> changeExpiry(
+            LockWaitQueue queue, String key, Queue<CompletableFuture<Boolean>> attempts) {
+        return afterPass(
+                queue.write(
+                        table,
+                        new Command.CasExpire(Bytes.utf8(key), ExpiryChange.CLEAR),
+                        WaitPolicy.DEFAULT,
+                        null,
+                        () -> {
+                            CompletableFuture<Boolean> attempt = new CompletableFuture<>();
+                            started.add(key);
+                            attempts.add(attempt);
+                            return attempt;
+                        }));
+    }
+
+    private void defer(CompletableFuture<Boolean> attempt) {
+        afterPass(attempt.completeExceptionally(new BlockedException()));
+    }
+
+    @Test
+    void newExpiryChangeDoesNotOvertakeADeferredOne() {
+        LockWaitQueue queue = queueWithManualTime();
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        changeExpiry(queue, "old", attempts);
+        defer(attempts.remove());
+        defer(attempts.remove());
+        started.clear();
+
+        changeExpiry(queue, "new", attempts);
+        assertThat(started).isEmpty();
+        defer(attempts.remove());
+        assertThat(started).containsExactly("old", "new");
+    }
+
+    @Test
+    void deferredExpiryChangeKeepsItsPlaceUnlessItsKeyIsLocked() {
+        release();
+        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        var change = changeExpiry(queue, KEY.utf8(), attempts);
+        defer(attempts.remove());
+
+        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        defer(attempts.remove());
+        assertThat(change).isNotDone();
+
+        table.add(new PreparedPart(holder, List.of(0L), Footprint.of(holder)));
+        defer(attempts.remove());
+        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        assertThatThrownBy(change::join).hasCauseInstanceOf(BlockedException.class);
     }
 
     @Test
