@@ -82,6 +82,16 @@ public final class Futures {
         }
     }
 
+    /** Submits a task, and returns false if the executor rejects it. */
+    public static boolean tryExecute(Executor executor, Runnable task) {
+        try {
+            executor.execute(task);
+            return true;
+        } catch (RejectedExecutionException closed) {
+            return false;
+        }
+    }
+
     /**
      * Runs a task that completes a future, even if the executor rejects it.
      *

@@ -4,6 +4,7 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.grpc.Attributes;
@@ -20,7 +21,6 @@ import java.io.InputStream;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -239,11 +239,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
     }
 
     private void onLoop(Runnable task) {
-        try {
-            responder.loop().execute(task);
-        } catch (RejectedExecutionException e) {
-            // The server has stopped and closed the connection.
-        }
+        // If the loop rejects it, the server has stopped and closed the connection.
+        Futures.tryExecute(responder.loop(), task);
     }
 
     @Override

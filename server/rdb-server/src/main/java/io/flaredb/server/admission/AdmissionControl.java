@@ -3,6 +3,7 @@ package io.flaredb.server.admission;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
@@ -34,7 +35,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
@@ -256,13 +256,9 @@ public final class AdmissionControl implements AutoCloseable {
                             requests,
                             bytes,
                             timeoutNanos,
-                            isAdmitted -> {
-                                try {
-                                    loop.execute(() -> waiter.onDecision(isAdmitted));
-                                } catch (RejectedExecutionException e) {
-                                    // The server has stopped and closed the connection.
-                                }
-                            });
+                            // A stopped loop has closed the connection.
+                            isAdmitted ->
+                                    Futures.tryExecute(loop, () -> waiter.onDecision(isAdmitted)));
         }
 
         public InboundCall inbound() {

@@ -1,5 +1,6 @@
 package io.flaredb.server.rpc;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
@@ -26,7 +27,6 @@ import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -355,9 +355,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private void schedule(Runnable task) {
-        try {
-            loop.execute(task);
-        } catch (RejectedExecutionException e) {
+        if (!Futures.tryExecute(loop, task)) {
             discardResponses(); // the server has stopped and closed the connection
         }
     }

@@ -1,6 +1,7 @@
 package io.flaredb.server.rpc;
 
 import com.google.protobuf.MessageLite;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.RequestContext;
@@ -11,7 +12,6 @@ import io.grpc.Deadline;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.time.Duration;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -96,11 +96,8 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
             task.run();
             return;
         }
-        try {
-            loop.execute(task);
-        } catch (RejectedExecutionException e) {
-            // The server has stopped and closed the connection.
-        }
+        // If the loop rejects it, the server has stopped and closed the connection.
+        Futures.tryExecute(loop, task);
     }
 
     @Override

@@ -1,10 +1,10 @@
 package io.flaredb.server.stall;
 
+import io.flaredb.net.flow.Futures;
 import java.lang.management.GarbageCollectorMXBean;
 import java.lang.management.ManagementFactory;
 import java.util.List;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -57,10 +57,8 @@ public final class StallProbe {
                     if (queued.getAndSet(true)) {
                         return !hasMoved;
                     }
-                    try {
-                        loop.execute(() -> queued.set(false));
-                    } catch (RejectedExecutionException e) { // the server is stopping
-                        queued.set(false);
+                    if (!Futures.tryExecute(loop, () -> queued.set(false))) {
+                        queued.set(false); // the server is stopping
                     }
                     return false;
                 });

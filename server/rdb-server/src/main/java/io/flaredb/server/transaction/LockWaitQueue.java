@@ -152,9 +152,7 @@ public final class LockWaitQueue {
             TransactionTable table, long reservationId, String user, List<Bytes> swapped) {
         RegionWaitQueue queue = queues.get(table);
         if (queue != null) {
-            var unused =
-                    RegionWaitQueue.tryExecute(
-                            thread, () -> queue.release(reservationId, user, swapped));
+            Futures.tryExecute(thread, () -> queue.release(reservationId, user, swapped));
         }
     }
 
@@ -242,8 +240,7 @@ public final class LockWaitQueue {
             return CompletableFuture.completedFuture(false);
         }
         CompletableFuture<Boolean> granted = new CompletableFuture<>();
-        if (!RegionWaitQueue.tryExecute(
-                thread, () -> queueOf(table).add(read, keys, sizeBytes, granted))) {
+        if (!Futures.tryExecute(thread, () -> queueOf(table).add(read, keys, sizeBytes, granted))) {
             granted.completeExceptionally(new BlockedException());
         }
         return granted.whenComplete(
@@ -277,7 +274,7 @@ public final class LockWaitQueue {
             return CompletableFuture.failedFuture(new BlockedException());
         }
         var unused = waiter.removed.thenRun(() -> reserved.release(sizeBytes));
-        if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(waiter))) {
+        if (!Futures.tryExecute(thread, () -> queueOf(table).add(waiter))) {
             waiter.reject();
         }
         return waiter.result.whenComplete((unused2, unused3) ->

@@ -15,7 +15,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -172,16 +171,7 @@ final class RegionWaitQueue {
     /** Any thread. */
     private void wake() {
         if (wakeScheduled.compareAndSet(false, true)) {
-            var unused = tryExecute(thread, this::runPass);
-        }
-    }
-
-    static boolean tryExecute(Executor thread, Runnable task) {
-        try {
-            thread.execute(task);
-            return true;
-        } catch (RejectedExecutionException closed) {
-            return false;
+            Futures.tryExecute(thread, this::runPass);
         }
     }
 
@@ -276,7 +266,7 @@ final class RegionWaitQueue {
                             }
                             waiter.result.complete(response);
                         } else if (!(Futures.unwrap(failure) instanceof BlockedException)
-                                || !tryExecute(thread, () -> retry(waiter))) {
+                                || !Futures.tryExecute(thread, () -> retry(waiter))) {
                             waiter.result.completeExceptionally(failure);
                         }
                         wake();

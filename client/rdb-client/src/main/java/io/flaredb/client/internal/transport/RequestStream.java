@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.connect.ConnectionRejection;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
@@ -16,7 +17,6 @@ import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.RejectedExecutionException;
 
 /**
  * One batch stream to a store, with its in-flight requests. It belongs to the event loop of its
@@ -225,9 +225,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     }
 
     private void runLater(Runnable event) {
-        try {
-            loop.execute(event);
-        } catch (RejectedExecutionException closed) {
+        if (!Futures.tryExecute(loop, event)) {
             event.run(); // the loop has terminated, so there is no concurrent access
         }
     }
