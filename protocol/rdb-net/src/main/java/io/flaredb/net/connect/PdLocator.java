@@ -1,5 +1,6 @@
 package io.flaredb.net.connect;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
 import java.time.Duration;
@@ -10,7 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -56,6 +56,12 @@ public final class PdLocator {
         RuntimeException failure(String message, boolean retryable);
 
         boolean isRetryable(Throwable failure);
+
+        /** Runs an action after a delay, on any thread. */
+        default void after(long nanos, Runnable action) {
+            CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run)
+                    .execute(action);
+        }
 
         /**
          * Decides whether a search that no server has served must fail permanently, because the
@@ -288,7 +294,9 @@ public final class PdLocator {
         }
         if (earlier != null) {
             CompletableFuture<GetClusterInfoResponse> joined = earlier.copy();
-            after(timeoutNanos, () -> joined.completeExceptionally(transport.noResponse(address)));
+            transport.after(
+                    timeoutNanos,
+                    () -> joined.completeExceptionally(transport.noResponse(address)));
             return joined;
         }
         CompletableFuture.completedFuture(address)
@@ -304,16 +312,6 @@ public final class PdLocator {
                     }
                 });
         return result;
-    }
-
-    private static Throwable unwrap(Throwable error) {
-        Throwable cause = error.getCause();
-        return error instanceof CompletionException && cause != null ? cause : error;
-    }
-
-    private static void after(long nanos, Runnable action) {
-        CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run)
-                .execute(action);
     }
 
     /** One search. A response that arrives after the search has ended still updates the locator. */
@@ -354,7 +352,7 @@ public final class PdLocator {
                             } else if (error == null) {
                                 responses.add(address, info);
                             } else {
-                                responses.add(address, unwrap(error));
+                                responses.add(address, Futures.unwrap(error));
                             }
                         }
                         evaluate(false);
@@ -388,7 +386,7 @@ public final class PdLocator {
                                 || responses.denial() != null)) {
                     timerStarted = true;
                     long waitNanos = found != null ? LEADER_WAIT_NANOS : MAJORITY_WAIT_NANOS;
-                    after(Math.min(waitNanos, timeoutNanos), () -> evaluate(true));
+                    transport.after(Math.min(waitNanos, timeoutNanos), () -> evaluate(true));
                 }
             }
             next.forEach(this::ask);

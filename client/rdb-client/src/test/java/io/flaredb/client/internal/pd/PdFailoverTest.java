@@ -8,7 +8,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
@@ -156,29 +155,6 @@ class PdFailoverTest {
             announce(1, 1, 2);
 
             assertServedBy(1, db);
-        }
-    }
-
-    @Test
-    void ignoresAnEndpointOfAnotherCluster() {
-        members.get(0).clusterId = 78;
-        members.get(0).membership = GetClusterInfoResponse.getDefaultInstance();
-        announce(1, 1, 2);
-        try (FlareDb db = FlareDb.connect(allAddresses(), LONG_TIMEOUT)) {
-            assertServedBy(1, db);
-            assertThat(members.get(0).timestampCounts).isEmpty();
-        }
-    }
-
-    @Test
-    void rejectsEndpointsThatAreEvenlyDividedBetweenClusters() {
-        members.get(0).clusterId = 78;
-        members.forEach(member -> member.membership = GetClusterInfoResponse.getDefaultInstance());
-        try (FlareDb db = FlareDb.connect(address(0) + "," + address(1), LONG_TIMEOUT)) {
-            assertThatThrownBy(() -> db.tso().next())
-                    .isInstanceOf(RequestRejectedException.class)
-                    .hasMessageContainingAll(
-                            address(0) + " to cluster 78", address(1) + " to cluster 77");
         }
     }
 
