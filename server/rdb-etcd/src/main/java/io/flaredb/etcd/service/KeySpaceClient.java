@@ -204,14 +204,20 @@ public final class KeySpaceClient {
      */
     public CompletableFuture<KeySpaceResponse> readReplica(
             KeySpaceRequest read, RequestContext context) {
-        return access.send(read, context, this::sendToReplica);
+        return access.send(
+                read,
+                context,
+                (request, call) -> sendToOwnReplica(request, null, call).thenApply(this::unwrap));
     }
 
-    private CompletableFuture<KeySpaceResponse> sendToReplica(
-            KeySpaceRequest read, RequestContext context) {
+    /**
+     * @param fallback the target if this store cannot serve the read; null for the leader
+     */
+    private CompletableFuture<ExtensionResponse> sendToOwnReplica(
+            KeySpaceRequest read, @Nullable RegionContext fallback, RequestContext context) {
         RegionPeer replica = replica();
         if (replica == null) {
-            return sendToLeader(read, context);
+            return send(read, fallback, context);
         }
         RegionContext target =
                 ANY_REPLICA.toBuilder()
@@ -222,8 +228,8 @@ public final class KeySpaceClient {
         return send(read, target, context)
                 .thenCompose(response ->
                         response.hasRegionError()
-                                ? sendToLeader(read, context)
-                                : CompletableFuture.completedFuture(unwrap(response)));
+                                ? send(read, fallback, context)
+                                : CompletableFuture.completedFuture(response));
     }
 
     /** Returns this store's replica of the key space, or null if it has none that is running. */
@@ -270,7 +276,7 @@ public final class KeySpaceClient {
     private CompletableFuture<KeySpaceResponse> sendToAnyReplica(
             KeySpaceRequest read, RequestContext context) {
         long minRevision = returnedRevision.get();
-        var local = send(read, ANY_REPLICA, context).thenApply(this::unwrap);
+        var local = sendToOwnReplica(read, ANY_REPLICA, context).thenApply(this::unwrap);
         if (!read.hasRange() && !read.hasTxn()) {
             // A replica may lack a grant, or the policy that the leader has just named.
             return knowsLeader() || (read.hasReadPolicy() && !hasReplica())

@@ -5,6 +5,7 @@ import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.rpc.StreamRegistry;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerCall;
@@ -13,6 +14,7 @@ import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
@@ -69,7 +71,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             return new ServerCall.Listener<>() {};
         }
         if (!"true".equals(headers.get(HAS_LEADER))) {
-            return all.interceptCall(call, headers, next);
+            return all.interceptCall(isUnary ? timingOut(call) : call, headers, next);
         }
         // Without a replica, a leader that is only slow would look the same.
         if (hasLostQuorum()
@@ -79,6 +81,20 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         }
         return all.interceptCall(
                 call, headers, (inner, same) -> needingLeader.interceptCall(inner, same, next));
+    }
+
+    /** Without {@code hasleader}, etcd's calls time out in an outage, and clients test for that. */
+    private static <Q, R> ServerCall<Q, R> timingOut(ServerCall<Q, R> call) {
+        return new SimpleForwardingServerCall<>(call) {
+            @Override
+            public void close(Status status, Metadata trailers) {
+                boolean hasNoLeader =
+                        Objects.equals(
+                                status.getDescription(),
+                                EtcdError.NO_LEADER.status().getDescription());
+                super.close(hasNoLeader ? EtcdError.TIMED_OUT.status() : status, trailers);
+            }
+        };
     }
 
     /** Returns whether this node has reached no leader for three seconds. */

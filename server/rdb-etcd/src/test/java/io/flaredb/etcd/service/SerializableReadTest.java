@@ -19,12 +19,15 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.Permission;
 import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
+import io.micrometer.core.instrument.Timer;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -54,22 +57,17 @@ class SerializableReadTest {
                                             .setRole("app")
                                             .setKey(KEY)));
 
+    private final SimpleMeterRegistry followerMetrics = new SimpleMeterRegistry();
+
     @Test
     void followerReadsNothingOlderThanItHasReturnedAndContinuesWithoutALeader(
             @TempDir Path directory) {
         TestKeySpace space = new TestKeySpace(directory.resolve("first"));
         FlareDb admin = space.connectNative();
-        admin.cluster().pauseScheduler("balance-replicas");
-        admin.cluster().pauseScheduler("balance-leaders");
-        try (StoreServer store = startStore(directory.resolve("second"), space)) {
+        try (StoreServer store = addFollower(directory.resolve("second"), space, admin)) {
             KeySpaceClient follower = clientOf(store);
             try (space;
                     admin) {
-                long storeId = store.node().identity().storeId();
-                admin.cluster()
-                        .regions()
-                        .forEach(region -> admin.cluster().addPeer(region.id(), storeId));
-
                 for (int i = 0; i < 100; i++) {
                     long revision = write(follower);
                     assertThat(read(follower, i % 2 == 0 ? 0 : revision)).isEqualTo(revision);
@@ -84,31 +82,45 @@ class SerializableReadTest {
     }
 
     @Test
+    void followerServesItsReadsFromItsOwnReplica(@TempDir Path directory) {
+        try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
+                FlareDb admin = space.connectNative();
+                StoreServer store = addFollower(directory.resolve("second"), space, admin)) {
+            KeySpaceClient follower = clientOf(store);
+            await().until(follower::knowsLeader);
+            long revision = write(follower);
+            await().until(() ->
+                    follower.readReplica(KeySpaceClient.STATE, AS_NODE).join().getRevision()
+                            == revision);
+            long before = localRequests();
+
+            for (int i = 0; i < 20; i++) {
+                assertThat(read(follower, 0)).isEqualTo(revision);
+            }
+
+            await().until(() -> localRequests() >= before + 20);
+        }
+    }
+
+    @Test
     void followerAppliesItsOwnPolicyChangesAndTheGrantsOfOtherNodes(@TempDir Path directory) {
         try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
-                FlareDb admin = space.connectNative()) {
-            admin.cluster().pauseScheduler("balance-replicas");
-            admin.cluster().pauseScheduler("balance-leaders");
-            try (StoreServer store = startStore(directory.resolve("second"), space)) {
-                long storeId = store.node().identity().storeId();
-                admin.cluster()
-                        .regions()
-                        .forEach(region -> admin.cluster().addPeer(region.id(), storeId));
-                TestCaller setup = new TestCaller(space.channel());
-                setup.addUser("root");
-                setup.addUser("app");
-                setup.enableAuth();
-                KeySpaceClient leader = clientOf(space.cluster().store());
-                KeySpaceClient follower = clientOf(store);
-                await().until(follower::knowsLeader);
+                FlareDb admin = space.connectNative();
+                StoreServer store = addFollower(directory.resolve("second"), space, admin)) {
+            TestCaller setup = new TestCaller(space.channel());
+            setup.addUser("root");
+            setup.addUser("app");
+            setup.enableAuth();
+            KeySpaceClient leader = clientOf(space.cluster().store());
+            KeySpaceClient follower = clientOf(store);
+            await().until(follower::knowsLeader);
 
-                for (int i = 0; i < 50; i++) {
-                    (i % 2 == 0 ? follower : leader).execute(GRANT, AS_NODE).join();
-                    follower.execute(READ, APP).join();
-                    follower.execute(REVOKE, AS_NODE).join();
-                    assertThatThrownBy(follower.execute(READ, APP)::join)
-                            .hasMessageEndingWith("permission denied");
-                }
+            for (int i = 0; i < 50; i++) {
+                (i % 2 == 0 ? follower : leader).execute(GRANT, AS_NODE).join();
+                follower.execute(READ, APP).join();
+                follower.execute(REVOKE, AS_NODE).join();
+                assertThatThrownBy(follower.execute(READ, APP)::join)
+                        .hasMessageEndingWith("permission denied");
             }
         }
     }
@@ -156,14 +168,29 @@ class SerializableReadTest {
         return client.execute(request, AS_NODE).join().getRevision();
     }
 
-    private static StoreServer startStore(Path directory, TestKeySpace space) {
-        return StoreServer.start(
-                directory,
-                new HostAndPort("127.0.0.1", 0),
-                List.of(space.cluster().address()),
-                StoreOptions.defaults()
-                        .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
-                        .withInitialRegions(new InitialRegions(1, List.of())),
-                unused -> {});
+    private long localRequests() {
+        return followerMetrics.find("flaredb.request.duration").timers().stream()
+                .mapToLong(Timer::count)
+                .sum();
+    }
+
+    private StoreServer addFollower(Path directory, TestKeySpace space, FlareDb admin) {
+        admin.cluster().pauseScheduler("balance-replicas");
+        admin.cluster().pauseScheduler("balance-leaders");
+        StoreServer store =
+                StoreServer.start(
+                        directory,
+                        new HostAndPort("127.0.0.1", 0),
+                        List.of(space.cluster().address()),
+                        StoreOptions.defaults()
+                                .withEnvironment(
+                                        ServerEnvironment.DEFAULT.withMeterRegistry(
+                                                followerMetrics))
+                                .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
+                                .withInitialRegions(new InitialRegions(1, List.of())),
+                        unused -> {});
+        long storeId = store.node().identity().storeId();
+        admin.cluster().regions().forEach(region -> admin.cluster().addPeer(region.id(), storeId));
+        return store;
     }
 }

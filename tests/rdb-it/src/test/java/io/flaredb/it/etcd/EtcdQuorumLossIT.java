@@ -130,6 +130,10 @@ class EtcdQuorumLossIT {
                             .build();
             assertThatThrownBy(() -> KVGrpc.newBlockingStub(requiring).range(local))
                     .hasMessage(NO_LEADER);
+            // Without the metadata, etcd lets a write time out.
+            assertThatThrownBy(() -> kv.withDeadlineAfter(2, TimeUnit.SECONDS).put(put("k")))
+                    .hasMessageMatching(
+                            "(?s)DEADLINE_EXCEEDED.*|UNAVAILABLE: etcdserver: request timed out");
 
             var watch = WatchGrpc.newBlockingV2Stub(members.channel()).watch();
             watch.write(create("k", 0));
