@@ -140,7 +140,9 @@ public interface FlareDb extends AutoCloseable {
      *
      * <p>The body writes only through {@code tx}. Another transaction of this client, or a write
      * through its {@link #cas}, {@link #raw} or typed views, fails with {@link
-     * InvalidRequestException}, and so does this transaction.
+     * InvalidRequestException}, and so does this transaction. So does a put or delete of a key that
+     * the body has read only with a plain {@code get} or {@code batchGet}, and a body that returns
+     * a future.
      *
      * <p>A run that will not commit can see inconsistent data. An exception from the body is
      * therefore thrown only if its reads were consistent. Nothing is written in that case. An

@@ -18,6 +18,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.recipe.ElectedLeader;
 import io.flaredb.client.recipe.ElectionListener;
 import io.flaredb.client.transaction.AsyncTransaction;
+import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedEvent;
 import io.flaredb.client.watch.WatchObserver;
@@ -383,6 +384,55 @@ class ApplicationCodeTest {
             Objects.requireNonNull(tasks.poll(1, MINUTES)).run();
         }
         future.get();
+    }
+
+    @Test
+    void writeOfAKeyThatTheBodyHasReadOutsideTheTransactionIsRejected() {
+        var view = db.typed("", Codec.LONG);
+        List<Consumer<Transaction>> bodies =
+                List.of(
+                        tx -> view.in(tx).put("inner", view.get("inner").isPresent() ? 2L : 1L),
+                        tx -> {
+                            db.cas().batchGet(List.of(OUTER, INNER));
+                            tx.delete(INNER);
+                        });
+
+        for (var body : bodies) {
+            assertThatThrownBy(() -> db.runTransaction(body))
+                    .isInstanceOf(InvalidRequestException.class)
+                    .hasMessageContainingAll("\"inner\"", "view.in(tx).get(key)");
+        }
+        assertNothingIsWritten();
+    }
+
+    @Test
+    void bodyMayReadOutsideTheTransactionIfNoUpdateCanBeLost() {
+        Bytes checked = utf8("plain/checked");
+        Bytes counter = utf8("plain/counter");
+
+        db.runTransaction(tx -> {
+            db.cas().batchGet(List.of(checked, counter));
+            tx.get(checked);
+            tx.put(checked, VALUE);
+            tx.increment(counter, 1);
+            tx.put(utf8("plain/unread"), VALUE);
+        });
+
+        assertThat(db.cas().count(KeyRange.startingWith(utf8("plain/")))).isEqualTo(3);
+    }
+
+    @Test
+    void blockingBodyThatReturnsAFutureCommitsNothing() {
+        assertThatThrownBy(() ->
+                        db.transaction(tx -> {
+                            tx.put(OUTER, VALUE);
+                            return new CompletableFuture<Void>()
+                                    .thenRun(() -> tx.put(INNER, VALUE));
+                        }))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessageContaining("transactionAsync");
+
+        assertNothingIsWritten();
     }
 
     @Test

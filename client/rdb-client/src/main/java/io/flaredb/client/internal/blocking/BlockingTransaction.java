@@ -3,6 +3,7 @@ package io.flaredb.client.internal.blocking;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.Expiry;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -38,9 +40,14 @@ public final class BlockingTransaction implements Transaction {
         CallerRunsExecutor callerThread = new CallerRunsExecutor();
         return callerThread.runUntilDone(
                 runner.<T>run(
-                        tx ->
-                                CompletableFuture.completedFuture(
-                                        body.apply(new BlockingTransaction(tx))),
+                        tx -> {
+                            T result = body.apply(new BlockingTransaction(tx));
+                            if (result instanceof CompletionStage) {
+                                throw new InvalidRequestException(
+                                        "the body has returned a future, but a blocking transaction commits without waiting for it; use db.transactionAsync(tx -> ...)");
+                            }
+                            return CompletableFuture.completedFuture(result);
+                        },
                         callerThread),
                 committed -> new WriteOutcome.Commit(committed.timestamp()),
                 resolveExecutor);

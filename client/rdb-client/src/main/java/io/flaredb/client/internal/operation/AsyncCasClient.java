@@ -210,6 +210,7 @@ public final class AsyncCasClient implements AsyncCasKv {
                 "cas_get",
                 deadline -> {
                     ArgumentValidator.checkKey(key);
+                    runner.onPlainRead(List.of(key));
                     return read(key, deadline);
                 });
     }
@@ -463,7 +464,12 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
-        return runner.start("cas_batch_get", deadline -> readAll(keys, deadline));
+        return runner.start(
+                "cas_batch_get",
+                deadline -> {
+                    runner.onPlainRead(keys);
+                    return readAll(keys, deadline);
+                });
     }
 
     /** Reads keys as part of another operation. */

@@ -19,6 +19,7 @@ import io.flaredb.client.typed.DecodingException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -157,6 +158,11 @@ public final class OperationRunner {
                     RetriedFunction.checkWrite(lifecycle, name, writesCasKey);
                     return operation.apply(deadline);
                 });
+    }
+
+    /** Reports a read of CAS keys that belongs to no transaction. */
+    void onPlainRead(Collection<Bytes> keys) {
+        RetriedFunction.onPlainRead(lifecycle, keys);
     }
 
     /** Creates the function of an update of a key, or the body of a transaction if it is null. */

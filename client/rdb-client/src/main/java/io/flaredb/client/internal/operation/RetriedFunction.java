@@ -2,14 +2,18 @@ package io.flaredb.client.internal.operation;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.net.flow.Futures;
+import java.util.Collection;
+import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -28,6 +32,7 @@ public final class RetriedFunction implements ApplicationCode.Scope {
     private final @Nullable Bytes updatedKey;
     private final @Nullable RetriedFunction enclosing = running();
     private final ApplicationCode application = ApplicationCode.in(this);
+    private final Set<Bytes> plainReads = ConcurrentHashMap.newKeySet(); // of the current run
     private volatile @Nullable InvalidRequestException rejectedWrite;
     private volatile boolean finished;
 
@@ -66,6 +71,21 @@ public final class RetriedFunction implements ApplicationCode.Scope {
         }
     }
 
+    /** Records keys that the current thread reads, up to the number that a transaction can have. */
+    static void onPlainRead(Object client, Collection<Bytes> keys) {
+        RetriedFunction function = running();
+        if (function != null
+                && function.client == client
+                && function.plainReads.size() < SizeLimits.MAX_TRANSACTION_KEYS) {
+            function.plainReads.addAll(keys);
+        }
+    }
+
+    /** Returns whether the current run has read a key outside its transaction. */
+    public boolean hasPlainRead(Bytes key) {
+        return plainReads.contains(key);
+    }
+
     private static @Nullable RetriedFunction running() {
         return (RetriedFunction) ApplicationCode.currentScope();
     }
@@ -100,6 +120,7 @@ public final class RetriedFunction implements ApplicationCode.Scope {
     /** Runs the function once. Wraps its failure in a {@link CompletionException}. */
     public <T extends @Nullable Object> T call(Supplier<T> function) {
         checkMayContinue();
+        plainReads.clear();
         T result;
         try {
             result = application.call(function);
