@@ -37,6 +37,9 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     /** Unlike in etcd, a healthy cluster moves its leaders. A transfer ends between two probes. */
     private static final int MAX_PROBES_OF_TRANSFER = 1;
 
+    /** etcd ends streams after 2 to 3 s. A later end could cost an isolated client its leases. */
+    private static final int MAX_PROBES_OF_ELECTION = 4;
+
     private static final Duration PROBE_INTERVAL = Duration.ofMillis(500);
     private static final RequestContext PROBE = KeySpaceClient.asNode(Duration.ofSeconds(3));
 
@@ -73,9 +76,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (!"true".equals(headers.get(HAS_LEADER))) {
             return all.interceptCall(isUnary ? timingOut(call) : call, headers, next);
         }
-        // Without a replica, a leader that is only slow would look the same.
-        if (hasLostQuorum()
-                || (lacksLeaderAfter(MAX_PROBES_OF_TRANSFER) && keySpace.hasReplica())) {
+        if (isLeaderless(MAX_PROBES_OF_TRANSFER)) {
             call.close(EtcdError.NO_LEADER.status(), new Metadata());
             return new ServerCall.Listener<>() {};
         }
@@ -102,6 +103,11 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         return lacksLeaderAfter(MAX_PROBES_SINCE_SUCCESS);
     }
 
+    /** Without a replica, a slow leader looks like none, so the node needs all probes. */
+    private boolean isLeaderless(int probesWithReplica) {
+        return hasLostQuorum() || (lacksLeaderAfter(probesWithReplica) && keySpace.hasReplica());
+    }
+
     private boolean lacksLeaderAfter(int probes) {
         return probesSinceSuccess.get() > probes && !keySpace.knowsLeader();
     }
@@ -117,7 +123,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             return;
         }
         probesSinceSuccess.incrementAndGet();
-        if (hasLostQuorum()) {
+        if (isLeaderless(MAX_PROBES_OF_ELECTION)) {
             needingLeader.closeOpen();
         }
         var unused = keySpace.state(PROBE).whenComplete((unused2, error) -> onProbed(error));
