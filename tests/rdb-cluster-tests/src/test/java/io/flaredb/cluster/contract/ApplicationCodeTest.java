@@ -374,6 +374,7 @@ class ApplicationCodeTest {
             gate.complete(null);
             runUntilDone(transaction, tasks);
 
+            assertThat(read.thenCompose(CompletableFuture::completedFuture)).isDone();
             assertThat(own.cas().get(INNER)).isPresent();
         }
     }
@@ -394,7 +395,8 @@ class ApplicationCodeTest {
                         tx -> view.in(tx).put("inner", view.get("inner").isPresent() ? 2L : 1L),
                         tx -> {
                             db.cas().batchGet(List.of(OUTER, INNER));
-                            tx.delete(INNER);
+                            tx.put(utf8("debit"), VALUE);
+                            var ignored = catchThrowable(() -> tx.delete(INNER));
                         });
 
         for (var body : bodies) {
@@ -409,16 +411,19 @@ class ApplicationCodeTest {
     void bodyMayReadOutsideTheTransactionIfNoUpdateCanBeLost() {
         Bytes checked = utf8("plain/checked");
         Bytes counter = utf8("plain/counter");
+        Bytes scanned = utf8("plain/scanned");
 
         db.runTransaction(tx -> {
-            db.cas().batchGet(List.of(checked, counter));
+            db.cas().batchGet(List.of(checked, counter, scanned));
             tx.get(checked);
             tx.put(checked, VALUE);
             tx.increment(counter, 1);
+            tx.scan(KeyRange.startingWith(scanned));
+            tx.put(scanned, VALUE);
             tx.put(utf8("plain/unread"), VALUE);
         });
 
-        assertThat(db.cas().count(KeyRange.startingWith(utf8("plain/")))).isEqualTo(3);
+        assertThat(db.cas().count(KeyRange.startingWith(utf8("plain/")))).isEqualTo(4);
     }
 
     @Test

@@ -83,6 +83,10 @@ public final class ApplicationCode {
         }
     }
 
+    boolean hasScope() {
+        return scope != null;
+    }
+
     /** Returns an executor that runs its tasks in this context. */
     public Executor on(Executor executor) {
         return task -> executor.execute(() -> run(task));
@@ -90,7 +94,7 @@ public final class ApplicationCode {
 
     /** Returns a future for the application, which the caller completes {@link #on} an executor. */
     public <T extends @Nullable Object> CompletableFuture<T> newFuture(Executor executor) {
-        return scope == null ? new CompletableFuture<>() : new ScopedFuture<>(this, executor);
+        return hasScope() ? new ScopedFuture<>(this, executor) : new CompletableFuture<>();
     }
 
     /** Returns a future that completes like a stage, but in this context and on an executor. */

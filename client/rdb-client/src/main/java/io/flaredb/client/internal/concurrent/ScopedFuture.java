@@ -27,7 +27,7 @@ final class ScopedFuture<T extends @Nullable Object> extends CompletableFuture<T
 
     /** A direct relay would overflow the stack when a loop of nested stages unwinds. */
     private <U extends @Nullable Object> CompletionStage<U> inScope(CompletionStage<U> stage) {
-        return stage instanceof ScopedFuture<U> own && own.stages == stages
+        return !stages.hasScope() || (stage instanceof ScopedFuture<U> own && own.stages == stages)
                 ? stage
                 : stages.completeOn(executor, stage);
     }

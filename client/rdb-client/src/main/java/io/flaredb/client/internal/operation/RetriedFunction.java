@@ -81,9 +81,18 @@ public final class RetriedFunction implements ApplicationCode.Scope {
         }
     }
 
-    /** Returns whether the current run has read a key outside its transaction. */
-    public boolean hasPlainRead(Bytes key) {
-        return plainReads.contains(key);
+    /**
+     * Rejects a transaction's write that may depend on a read outside it, because it could
+     * overwrite a concurrent write.
+     *
+     * @param isValidated tells whether the commit would notice that write
+     */
+    public void checkOverwrite(Bytes key, Predicate<Bytes> isValidated) {
+        if (plainReads.contains(key) && !isValidated.test(key)) {
+            throw failWith(
+                    "the body has read key %s outside its transaction, so this write could overwrite a concurrent one; read it as in tx.get(key) or view.in(tx).get(key)"
+                            .formatted(key));
+        }
     }
 
     private static @Nullable RetriedFunction running() {
@@ -91,13 +100,13 @@ public final class RetriedFunction implements ApplicationCode.Scope {
     }
 
     private InvalidRequestException reject(String operation) {
-        var rejection =
-                new InvalidRequestException(
-                        "a separate %s is not allowed in %s, which runs again after a conflict; %s"
-                                .formatted(
-                                        operation.replace('_', ' '),
-                                        describe(),
-                                        adviceFor(operation)));
+        return failWith(
+                "a separate %s is not allowed in %s, which runs again after a conflict; %s"
+                        .formatted(operation.replace('_', ' '), describe(), adviceFor(operation)));
+    }
+
+    private InvalidRequestException failWith(String message) {
+        var rejection = new InvalidRequestException(message);
         rejectedWrite = rejection;
         return rejection;
     }

@@ -5,7 +5,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.CounterFormat;
 import io.flaredb.client.Expiry;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -44,7 +43,7 @@ record OptimisticTransaction(
         ArgumentValidator.checkKey(key);
         ArgumentValidator.checkValue(value);
         ArgumentValidator.checkExpiry(expiry);
-        checkNotReadOutside(key);
+        body.checkOverwrite(key, state::isValidated);
         state.addWrite(key, value, expiry);
     }
 
@@ -58,17 +57,8 @@ record OptimisticTransaction(
     @Override
     public void delete(Bytes key) {
         ArgumentValidator.checkKey(key);
-        checkNotReadOutside(key);
+        body.checkOverwrite(key, state::isValidated);
         state.addWrite(key, null, Expiry.none()); // a later put creates a permanent key
-    }
-
-    /** The commit validates only the transaction's own reads. */
-    private void checkNotReadOutside(Bytes key) {
-        if (body.hasPlainRead(key) && !state.stateOf(key).isKnown()) {
-            throw new InvalidRequestException(
-                    "the body has read key %s outside its transaction, so this write could overwrite a concurrent one; read it as in tx.get(key) or view.in(tx).get(key)"
-                            .formatted(key));
-        }
     }
 
     @Override

@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
 final class ReadWriteSet {
     // Guarded by this.
     private final NavigableMap<Bytes, KeyState> keys = new TreeMap<>();
-    private final List<ScannedRange> ranges = new ArrayList<>();
+    private final List<KeyRange> ranges = new ArrayList<>();
     private long scanDigest;
     private int scannedKeys;
     private long sizeBytes;
@@ -36,6 +36,11 @@ final class ReadWriteSet {
     synchronized KeyState stateOf(Bytes key) {
         checkOpen();
         return keys.getOrDefault(key, new KeyState(key, null, null));
+    }
+
+    /** Returns whether the transaction has read or scanned a key, or has already replaced it. */
+    synchronized boolean isValidated(Bytes key) {
+        return stateOf(key).isKnown() || ranges.stream().anyMatch(range -> range.contains(key));
     }
 
     /** Returns the keys that the transaction has written in a range. */
@@ -94,11 +99,7 @@ final class ReadWriteSet {
         stored.forEach(entry -> digest.add(entry.key(), entry.version()));
         scanDigest += digest.value();
         scannedKeys += stored.size();
-        ranges.add(
-                ScannedRange.newBuilder()
-                        .setStartKey(toProto(range.startInclusive()))
-                        .setEndKey(toProto(range.endExclusive()))
-                        .build());
+        ranges.add(range);
     }
 
     private void grow(int moreKeys, int moreScans, int moreBytes) {
@@ -122,7 +123,13 @@ final class ReadWriteSet {
      */
     synchronized CommitRequest close(boolean withWrites) {
         closed = true;
-        var request = CommitRequest.newBuilder().addAllRanges(ranges).setScanDigest(scanDigest);
+        var request = CommitRequest.newBuilder().setScanDigest(scanDigest);
+        for (KeyRange range : ranges) {
+            request.addRanges(
+                    ScannedRange.newBuilder()
+                            .setStartKey(toProto(range.startInclusive()))
+                            .setEndKey(toProto(range.endExclusive())));
+        }
         for (KeyState state : keys.values()) {
             if (withWrites) {
                 request.addOperations(state.toOperation());
