@@ -2,6 +2,7 @@ package io.flaredb.client.admin;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -72,6 +73,8 @@ public record StoreInfo(
      * @param writable false if the store rejects writes, for example because its disk is full
      * @param impairment why the store avoids leadership: other servers cannot connect to it, or its
      *     clock is wrong. Empty for a healthy store.
+     * @param inconsistencies the unresolved findings that the store's data differs from that of
+     *     other stores, as sentences for the operator; at most 64
      * @param rates the recent requests that the store has executed; zero if it has stopped
      *     reporting
      * @param process the resources that the store's process uses; empty for an embedded store
@@ -83,8 +86,13 @@ public record StoreInfo(
             int regionCount,
             boolean writable,
             String impairment,
+            List<String> inconsistencies,
             RequestRates rates,
-            Optional<ProcessStats> process) {}
+            Optional<ProcessStats> process) {
+        public Stats {
+            inconsistencies = List.copyOf(inconsistencies);
+        }
+    }
 
     /**
      * The resources that a store's process uses.

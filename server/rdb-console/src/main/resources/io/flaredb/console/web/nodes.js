@@ -19,6 +19,7 @@ const uptime = (process) => duration(Math.max(1_000, process.uptime - (process.u
 /** Returns the tone and the name of a node's state. A PD member is probed, so its state is the more recent. */
 function nodeState({ store, member }) {
   if (store && store.lifecycle !== "ACTIVE") return ["", enumName(store.lifecycle)];
+  if (store?.stats?.inconsistencies?.length) return ["bad", "Inconsistent"];
   if (store && store.state !== "UP") return ["bad", enumName(store.state)];
   if (member && member.state !== "UP") return [member.state === "JOINING" ? "warn" : "bad", enumName(member.state)];
   if (store?.stats?.writable === false) return ["bad", "Rejects writes"];

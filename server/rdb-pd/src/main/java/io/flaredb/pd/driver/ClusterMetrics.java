@@ -51,6 +51,13 @@ final class ClusterMetrics {
                     "state",
                     state);
         }
+        metrics.gauge(
+                "flaredb.cluster.inconsistencies",
+                "Unresolved findings that a store's data differs from that of other stores",
+                () ->
+                        metadata.current().stores().values().stream()
+                                .mapToDouble(store -> store.stats().getInconsistenciesCount())
+                                .sum());
         for (SchedulerKind kind : SchedulerKind.values()) {
             String name = kind.label();
             metrics.flag(

@@ -5,6 +5,7 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
@@ -33,6 +34,9 @@ final class RequestLimits {
     private static final int MAX_SERVICES = 64;
     private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
+    private static final int MAX_INCONSISTENCIES = 64;
+    private static final int MAX_INCONSISTENCY_BYTES = 512;
+    private static final Pattern DESCRIPTION = Pattern.compile("\\p{Print}{0,400}");
     private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
     private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
 
@@ -61,9 +65,11 @@ final class RequestLimits {
             checkTraffic(heartbeat.getTraffic());
         }
         StoreStats stats = heartbeat.getStats();
-        checkSize("stats", stats.toBuilder().clearServiceUrls().build(), MAX_STATS_BYTES);
+        checkInconsistencies(stats.getInconsistenciesList());
+        StoreStats.Builder remainder = stats.toBuilder().clearInconsistencies();
         checkAtMost("the number of service_urls", stats.getServiceUrlsCount(), MAX_SERVICES);
-        checkSize("stats", stats, MAX_STATS_BYTES + MAX_SERVICES * MAX_SERVICE_BYTES);
+        checkSize("stats", remainder.build(), MAX_STATS_BYTES + MAX_SERVICES * MAX_SERVICE_BYTES);
+        checkSize("stats", remainder.clearServiceUrls().build(), MAX_STATS_BYTES);
         if (!IMPAIRMENT.matcher(stats.getImpairment()).matches()) {
             throw new PlacementDriverException.InvalidRequest(
                     "impairment is invalid; it must have at most 160 printable ASCII characters");
@@ -75,6 +81,17 @@ final class RequestLimits {
         checkAtMost("available_bytes", stats.getAvailableBytes(), Long.MAX_VALUE);
         checkAtMost(
                 "region_count", Integer.toUnsignedLong(stats.getRegionCount()), Integer.MAX_VALUE);
+    }
+
+    private static void checkInconsistencies(List<Inconsistency> findings) {
+        checkAtMost("the number of inconsistencies", findings.size(), MAX_INCONSISTENCIES);
+        for (Inconsistency finding : findings) {
+            checkSize("inconsistency", finding, MAX_INCONSISTENCY_BYTES);
+            if (!DESCRIPTION.matcher(finding.getDescription()).matches()) {
+                throw new PlacementDriverException.InvalidRequest(
+                        "description is invalid; it must have at most 400 printable ASCII characters");
+            }
+        }
     }
 
     static void check(RegionHeartbeatRequest heartbeat) {

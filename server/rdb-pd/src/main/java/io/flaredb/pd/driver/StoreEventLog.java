@@ -4,11 +4,13 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.rpc.logging.LogBurstLimiter;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.SequencedMap;
@@ -66,6 +68,9 @@ final class StoreEventLog {
                         describe(store),
                         lifecycle.toLowerCase(Locale.ROOT));
             }
+            if (before != null) {
+                observeInconsistencies(before, store);
+            }
             observeImpairment(store);
             observeHeartbeats(store);
         }
@@ -77,6 +82,18 @@ final class StoreEventLog {
             }
         }
         stores = state.stores();
+    }
+
+    private void observeInconsistencies(StoreRecord before, StoreRecord store) {
+        List<Inconsistency> previous = before.stats().getInconsistenciesList();
+        List<Inconsistency> current = store.stats().getInconsistenciesList();
+        current.stream()
+                .filter(finding -> !previous.contains(finding))
+                .forEach(finding ->
+                        report(Level.WARN, "{}: {}", describe(store), finding.getDescription()));
+        if (current.isEmpty() && !previous.isEmpty()) {
+            report(Level.INFO, "{} has no inconsistent replica any more", describe(store));
+        }
     }
 
     private void observeImpairment(StoreRecord store) {

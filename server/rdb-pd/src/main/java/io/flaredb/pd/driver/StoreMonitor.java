@@ -61,7 +61,8 @@ final class StoreMonitor {
 
     /**
      * Records a heartbeat. The change is empty unless the log position, which detects a rolled-back
-     * store, the store's ability to write, its impairment, its services or its version has changed.
+     * store, the store's ability to write, its impairment, its inconsistencies, its services or its
+     * version has changed.
      */
     Change decideHeartbeat(
             ClusterState state,
@@ -80,6 +81,8 @@ final class StoreMonitor {
                         && updated.stats().getLogPosition() == store.stats().getLogPosition()
                         && stats.getImpairment().isEmpty()
                                 == store.stats().getImpairment().isEmpty()
+                        && stats.getInconsistenciesList()
+                                .equals(store.stats().getInconsistenciesList())
                         && stats.getServiceUrlsMap().equals(store.stats().getServiceUrlsMap())
                         && stats.getWritable() == store.stats().getWritable();
         return isUnchanged

@@ -8,6 +8,7 @@ import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -70,6 +71,22 @@ class StoreEventLogTest {
                         "INFO store 1 at a:1 has been removed from the cluster",
                         "INFO store 1 at a:1 has joined the cluster",
                         "INFO store 1 at a:2 has restarted");
+    }
+
+    @Test
+    void logsAnInconsistencyOnceAndThenItsEnd() {
+        StoreStats.Builder stats = StoreStats.newBuilder();
+        stats.addInconsistenciesBuilder().setRegionId(7).setDescription("region 7 differs");
+        ClusterState inconsistent = state.withStore(store.withHeartbeat(stats.build(), 0));
+
+        log.observe(inconsistent);
+        log.observe(inconsistent);
+        log.observe(state);
+
+        assertThat(newLines())
+                .containsExactly(
+                        "WARN store 1 at a:1: region 7 differs",
+                        "INFO store 1 at a:1 has no inconsistent replica any more");
     }
 
     @Test

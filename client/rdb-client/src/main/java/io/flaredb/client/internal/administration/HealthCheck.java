@@ -160,16 +160,17 @@ final class HealthCheck {
             problems.add(
                     "the cluster has no regions yet: it is waiting for its initial stores; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'");
         }
+        for (StoreInfo store : stores) {
+            store.stats()
+                    .map(StoreInfo.Stats::inconsistencies)
+                    .orElse(List.of())
+                    .forEach(finding -> warnings.add(nameOf(store) + ": " + finding));
+        }
         warnings.addAll(storeWarnings(stores));
         for (StoreInfo store : stores) {
             String impairment = store.stats().map(StoreInfo.Stats::impairment).orElse("");
             if (store.state() == StoreInfo.State.UP && !impairment.isEmpty()) {
-                warnings.add(
-                        "store %s at %s avoids leadership: %s"
-                                .formatted(
-                                        Long.toUnsignedString(store.id()),
-                                        store.address(),
-                                        impairment));
+                warnings.add(nameOf(store) + " avoids leadership: " + impairment);
             }
         }
         List<RegionInfo> regions = listed.stream().map(this::withProbeResult).toList();
@@ -196,12 +197,13 @@ final class HealthCheck {
                 .filter(store -> store.state() != StoreInfo.State.UP)
                 .filter(store -> store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED)
                 .map(store ->
-                        "store %s%s is %s"
-                                .formatted(
-                                        Long.toUnsignedString(store.id()),
-                                        store.address().isEmpty() ? "" : " at " + store.address(),
-                                        store.state().name().toLowerCase(Locale.ROOT)))
+                        nameOf(store) + " is " + store.state().name().toLowerCase(Locale.ROOT))
                 .toList();
+    }
+
+    private static String nameOf(StoreInfo store) {
+        String name = "store " + Long.toUnsignedString(store.id());
+        return store.address().isEmpty() ? name : name + " at " + store.address();
     }
 
     /** A probe is more recent than the placement driver's view, and so overrides it. */

@@ -15,6 +15,7 @@ import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.EventRecord;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.LatencyPercentiles;
 import io.flaredb.proto.pd.PdMemberStatus;
 import io.flaredb.proto.pd.ProcessStats;
@@ -89,6 +90,7 @@ public final class ClusterInfoMapper {
                 stats.getRegionCount(),
                 stats.getWritable(),
                 stats.getImpairment(),
+                stats.getInconsistenciesList().stream().map(Inconsistency::getDescription).toList(),
                 rates(rates),
                 stats.hasProcess() ? Optional.of(process(stats.getProcess())) : Optional.empty());
     }
