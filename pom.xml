@@ -22,6 +22,7 @@
     <module>client/rdb-client</module>
     <module>client/rdb-client-shaded</module>
     <module>client/rdb-backup-s3</module>
+    <module>client/rdb-backup-encryption</module>
     <module>engine/rdb-storage</module>
     <module>engine/rdb-kv</module>
     <module>engine/rdb-jraft</module>
@@ -192,6 +193,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-client</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-backup-encryption</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

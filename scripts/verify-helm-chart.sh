@@ -109,12 +109,16 @@ start_control_plane() {
 start_s3() {
     local key=verify secret
     secret=$(openssl rand -hex 16)
+    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 -addext subjectAltName=IP:10.88.0.1 \
+        -keyout "$work/s3.key" -out "$work/s3.crt" 2>/dev/null
     AWS_ACCESS_KEY_ID=$key AWS_SECRET_ACCESS_KEY=$secret weed server -s3 -ip 10.88.0.1 -dir "$work/s3" \
+        -s3.port.https 8443 -s3.cert.file "$work/s3.crt" -s3.key.file "$work/s3.key" \
         -master.volumeSizeLimitMB 64 >"$work/s3.log" 2>&1 &
     await curl --silent --show-error --fail --max-time 10 --aws-sigv4 aws:amz:us-east-1:s3 --user "$key:$secret" \
         --header "x-amz-content-sha256: UNSIGNED-PAYLOAD" --request PUT http://10.88.0.1:8333/backups
     kubectl create secret generic s3 --from-literal AWS_ACCESS_KEY_ID=$key --from-literal "AWS_SECRET_ACCESS_KEY=$secret" \
-        --from-literal AWS_REGION=us-east-1 --from-literal AWS_ENDPOINT_URL=http://10.88.0.1:8333
+        --from-literal AWS_REGION=us-east-1 --from-literal AWS_ENDPOINT_URL=https://10.88.0.1:8443
+    kubectl create secret generic s3-ca --from-file "ca.crt=$work/s3.crt"
 }
 
 # deploy install|upgrade RELEASE OPTION... validates the objects strictly, deploys them and waits for the pods.
@@ -174,7 +178,8 @@ test_no_pods() { [ -z "$(kubectl get pods --output name --field-selector status.
 step "lint, and reject bad values"
 helm lint --strict $chart | tail -n 1
 for value in nodes=2 node=3 storage.size=20 updateStrategy=Never etcd.enabled=yes tls.nodeSecret=A_B \
-    backup.schedule=daily backup.s3.url=bucket backup.s3.url=s3://bucket resources.limits.memory=4GB; do
+    backup.schedule=daily backup.s3.url=bucket backup.s3.url=s3://bucket backup.keySecret=A_B backup.s3.caSecret=a \
+    resources.limits.memory=4GB; do
     key=${value%%=*}
     rejects "${key##*.}" helm template db $chart --set "$value"
 done
@@ -213,13 +218,15 @@ has_data
 step "renew the certificates, and upgrade with a rolling restart"
 deploy/helm/create-secrets.sh $namespace db "$work/certs"
 start_s3
-s3=(--set backup.s3.url=s3://backups/db/ --set backup.s3.secret=s3)
+kubectl create secret generic backup-keys --from-literal "backup.key=$(openssl rand -hex 32)"
+s3=(--set backup.s3.url=s3://backups/db/ --set backup.s3.secret=s3 --set backup.s3.caSecret=s3-ca
+    --set backup.keySecret=backup-keys)
 deploy upgrade db "${s3[@]}" --set "backup.schedule=0 0 29 2 *" --set requireZoneSpread=true \
     --set 'extraArgs={--log-format=text}'
 rejects NotFound kubectl get job db-init
 has_data
 
-step "back up to S3"
+step "back up to S3, with a key and a private CA"
 back_up third
 expect "^s3://backups/db/[0-9]" echo "$backup"
 
@@ -233,7 +240,8 @@ uninstall
 kubectl label nodes --all topology.kubernetes.io/zone- >/dev/null
 deploy/helm/create-secrets.sh $namespace restored "$work/certs"
 deploy install restored "${s3[@]}" --set backup.schedule=
-expect "restored backup" admin flaredb backup restore "$backup"
+rejects "is encrypted" admin flaredb backup restore "$backup"
+expect "restored backup" admin flaredb backup restore "$backup" --key-file /etc/flaredb/backup-keys/backup.key
 has_data
 
 step passed

@@ -93,6 +93,10 @@
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-cert</artifactId>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-backup-encryption</artifactId>
+    </dependency>
     <!-- Last, so that the class path reaches the AWS SDK's jars only after all others. -->
     <dependency>
       <groupId>io.flaredb</groupId>

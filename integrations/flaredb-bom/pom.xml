@@ -30,6 +30,11 @@
       </dependency>
       <dependency>
         <groupId>io.flaredb</groupId>
+        <artifactId>rdb-backup-encryption</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
         <artifactId>rdb-backup-s3</artifactId>
         <version>${project.version}</version>
       </dependency>

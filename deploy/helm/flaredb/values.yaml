@@ -53,6 +53,9 @@ backup:
   schedule: "0 2 * * *"
   # An existing PersistentVolumeClaim, which is mounted at /backups.
   volumeClaim: ""
+  # An existing Secret whose key backup.key holds the output of `openssl rand -hex 32`. It is mounted at
+  # /etc/flaredb/backup-keys, with any older keys. Empty leaves the backups unencrypted.
+  keySecret: ""
   s3:
     # s3://BUCKET or s3://BUCKET/PREFIX
     url: ""
@@ -61,3 +64,5 @@ backup:
     secret: ""
     # An existing ServiceAccount with an IAM role, in place of the Secret or its access key.
     serviceAccount: ""
+    # An existing Secret whose key ca.crt holds the CA certificates to trust for S3, in place of the public ones.
+    caSecret: ""

@@ -31,6 +31,8 @@ app.kubernetes.io/component: {{ last . }}
 {{- fail (printf "backup.volumeClaim is %q and backup.s3.url is %q; set only one of them" .volumeClaim .s3.url) -}}
 {{- else if ne (empty .s3.url) (empty (or .s3.secret .s3.serviceAccount)) -}}
 {{- fail (printf "backup.s3.url is %q; set it together with backup.s3.secret or backup.s3.serviceAccount" .s3.url) -}}
+{{- else if and .s3.caSecret (not .s3.url) -}}
+{{- fail (printf "backup.s3.caSecret is %q; set it together with backup.s3.url" .s3.caSecret) -}}
 {{- else if .volumeClaim -}}
 /backups
 {{- else -}}
@@ -79,7 +81,7 @@ securityContext:
 
 {{/*
 The spec of a pod that runs a shell script as the FlareDB user root. The argument is a dict: `chart` is $,
-`script` is the script, and `backups` gives the pod the backup destination, whose name is in $BACKUPS.
+`script` is the script, and `backups` gives the pod the backup keys and the destination, whose name is in $BACKUPS.
 */}}
 {{- define "flaredb.clientPod" -}}
 {{- $backup := .chart.Values.backup -}}
@@ -104,6 +106,10 @@ containers:
       - name: BACKUPS
         value: {{ quote . }}
       {{- end }}
+      {{- if and $destination $backup.s3.caSecret }}
+      - name: AWS_CA_BUNDLE
+        value: /etc/flaredb/s3-ca/ca.crt
+      {{- end }}
     {{- if and $destination $backup.s3.secret }}
     envFrom:
       - secretRef:
@@ -125,6 +131,16 @@ containers:
       - name: backups
         mountPath: /backups
       {{- end }}
+      {{- if and .backups $backup.keySecret }}
+      - name: backup-keys
+        mountPath: /etc/flaredb/backup-keys
+        readOnly: true
+      {{- end }}
+      {{- if and $destination $backup.s3.caSecret }}
+      - name: s3-ca
+        mountPath: /etc/flaredb/s3-ca
+        readOnly: true
+      {{- end }}
 volumes:
   - name: tls
     secret:
@@ -137,5 +153,19 @@ volumes:
   - name: backups
     persistentVolumeClaim:
       claimName: {{ quote $backup.volumeClaim }}
+  {{- end }}
+  {{- if and .backups $backup.keySecret }}
+  - name: backup-keys
+    secret:
+      secretName: {{ quote $backup.keySecret }}
+      defaultMode: 0440
+  {{- end }}
+  {{- if and $destination $backup.s3.caSecret }}
+  - name: s3-ca
+    secret:
+      secretName: {{ quote $backup.s3.caSecret }}
+      items:
+        - key: ca.crt
+          path: ca.crt
   {{- end }}
 {{- end }}

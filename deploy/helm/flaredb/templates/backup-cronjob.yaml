@@ -19,6 +19,8 @@ spec:
         spec:
           restartPolicy: Never
           {{- /* Each attempt has its own name, because a killed attempt leaves files behind. */}}
-          {{- $script := `to=$BACKUPS/$$(date -u +%Y%m%dT%H%M%SZ); echo "$to"; flaredb backup create "$to"; flaredb backup verify "$to"` }}
+          {{- $script := `to=$BACKUPS/$$(date -u +%Y%m%dT%H%M%SZ); echo "$to"` }}
+          {{- $key := ternary "" " --key-file /etc/flaredb/backup-keys/backup.key" (empty .Values.backup.keySecret) }}
+          {{- $script = printf `%s; flaredb backup create "$to"%s; flaredb backup verify "$to"%s` $script $key $key }}
           {{- include "flaredb.clientPod" (dict "chart" . "script" $script "backups" true) | nindent 10 }}
 {{- end }}

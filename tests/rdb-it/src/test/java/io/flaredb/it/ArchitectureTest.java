@@ -88,6 +88,7 @@ class ArchitectureTest {
                         "server",
                         "client",
                         "s3",
+                        "encryption",
                         "embedded",
                         "console",
                         "etcd",
@@ -109,12 +110,13 @@ class ArchitectureTest {
         "server,   'bytes proto net rpc storage kv raft client'",
         "client,   'bytes proto net'",
         "s3,       'client'",
+        "encryption, 'client'",
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
         "etcd,     'bytes proto net rpc storage raft kv server client console'",
         "bench,    'bytes client'",
-        "cli,      'bytes proto net cert rpc storage pd server client s3 embedded node etcd bench'"
+        "cli,      'bytes proto net cert rpc storage pd server client s3 encryption embedded node etcd bench'"
     })
     void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
         Set<String> allowed =
@@ -137,6 +139,7 @@ class ArchitectureTest {
         "io.flaredb.shaded.., 'io.flaredb.raft..'",
         "org.bouncycastle..,  'io.flaredb.cert.. io.flaredb.etcd.auth..'",
         "software.amazon..,   'io.flaredb.s3..'",
+        "com.google.crypto.., 'io.flaredb.encryption..'",
         "picocli..,           'io.flaredb.cli..'",
         "ch.qos.logback..,    'io.flaredb.cli..'",
         "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report.. io.flaredb.console.. io.flaredb.etcd.gateway..'"

@@ -111,13 +111,15 @@ public final class BackupCommand extends CommandGroup {
                 description = "Read at most this much per second. Default: 128MiB.")
         private long rateLimit = BackupOptions.DEFAULT.rateLimit();
 
+        @Mixin private BackupKeyOption keys;
+
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
                     base == null
                             ? create(db, full)
-                            : base.use(older -> create(db, full.withBase(older)));
+                            : keys.use(base, older -> create(db, full.withBase(older)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {
@@ -133,8 +135,13 @@ public final class BackupCommand extends CommandGroup {
             return StageProgressBar.run(
                     options.environment(),
                     progress ->
-                            location.use(storage ->
-                                    db.backups().create(storage, settings.withProgress(progress))));
+                            keys.use(
+                                    location,
+                                    storage ->
+                                            db.backups()
+                                                    .create(
+                                                            storage,
+                                                            settings.withProgress(progress))));
         }
     }
 
@@ -142,7 +149,7 @@ public final class BackupCommand extends CommandGroup {
             name = "restore",
             description = "Load a backup into an empty cluster.",
             footer =
-                    "%nThe cluster serves no keys until all are loaded. The timeout applies to each request; its default is 30s.%n%nExit code 1: the backup is corrupt, or the cluster holds data.%nExit code 6: the restore was interrupted; repeat it.")
+                    "%nThe cluster serves no keys until all are loaded. The timeout applies to each request; its default is 30s.%n%nExit code 1: the backup is corrupt or needs another key, or the cluster holds data.%nExit code 6: the restore was interrupted; repeat it.")
     static final class Restore extends BulkCommand {
         @Parameters(
                 paramLabel = "LOCATION",
@@ -158,6 +165,8 @@ public final class BackupCommand extends CommandGroup {
                         "Continue versions and timestamps above this one. Needed only if they jumped after the backup, as in an unsafe recovery.")
         private long above;
 
+        @Mixin private BackupKeyOption keys;
+
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             RestoreOptions settings = RestoreOptions.DEFAULT.withAbove(above);
@@ -165,11 +174,14 @@ public final class BackupCommand extends CommandGroup {
                     StageProgressBar.run(
                             options.environment(),
                             progress ->
-                                    location.use(storage ->
-                                            db.backups()
-                                                    .restore(
-                                                            storage,
-                                                            settings.withProgress(progress))));
+                                    keys.use(
+                                            location,
+                                            storage ->
+                                                    db.backups()
+                                                            .restore(
+                                                                    storage,
+                                                                    settings.withProgress(
+                                                                            progress))));
             if (result.replicas() < result.backup().replicas()) {
                 output.diagnostic(
                         "the original cluster had %1$d replicas per region, but this one has %2$d; add stores and run 'flaredb config set replicas %1$d'"
@@ -202,6 +214,8 @@ public final class BackupCommand extends CommandGroup {
                 description = "The backup's directory, or s3://BUCKET/PREFIX.")
         private BackupLocation location;
 
+        @Mixin private BackupKeyOption keys;
+
         abstract BackupInfo read(BackupStorage storage, BackupProgress progress);
 
         abstract void print(BackupInfo info, Output output);
@@ -212,7 +226,7 @@ public final class BackupCommand extends CommandGroup {
             BackupInfo info =
                     StageProgressBar.run(
                             options.environment(),
-                            progress -> location.use(storage -> read(storage, progress)));
+                            progress -> keys.use(location, storage -> read(storage, progress)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {
@@ -225,7 +239,8 @@ public final class BackupCommand extends CommandGroup {
     @Command(
             name = "verify",
             description = "Check every file of a backup and of its bases. Needs no cluster.",
-            footer = "%nExit code 1: a file is missing, truncated or corrupt.")
+            footer =
+                    "%nExit code 1: a file is missing, truncated or corrupt, or needs another key.")
     static final class Verify extends OfflineCommand {
         @Override
         BackupInfo read(BackupStorage storage, BackupProgress progress) {

@@ -25,7 +25,7 @@ public final class BackupOptions {
     /**
      * Stores only the differences from an older backup of the same cluster, which may be
      * incremental too. A restore needs both, in the same relative positions, so both must be
-     * directories, or be in the same bucket.
+     * directories, or be in the same bucket. Both or neither must be encrypted.
      */
     public BackupOptions withBase(BackupStorage base) {
         return new BackupOptions(Objects.requireNonNull(base, "base"), rateLimit, progress);

@@ -8,7 +8,8 @@ import java.util.stream.Stream;
 
 /**
  * Holds the files of one backup: a {@linkplain #directory directory}, or a prefix in an object
- * store. The module {@code rdb-backup-s3} implements it for S3.
+ * store. The module {@code rdb-backup-s3} implements it for S3, and {@code rdb-backup-encryption}
+ * encrypts any storage.
  *
  * <p>An implementation retries transient errors itself. Instead of an {@link IOException}, it may
  * throw a {@link io.flaredb.client.FlareDbException}, which reaches the caller of the backup

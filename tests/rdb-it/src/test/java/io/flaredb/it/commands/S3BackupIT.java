@@ -113,6 +113,40 @@ class S3BackupIT {
         assertThat(names("s3://backups/mixed")).isEmpty();
     }
 
+    @Test
+    void restoresAnEncryptedChainWithARotatedKeyOverBrokenDownloads() throws IOException {
+        String oldKey = " --key-file=" + Files.writeString(root.resolve("old"), "01".repeat(32));
+        String newKey = " --key-file=" + Files.writeString(root.resolve("new"), "02".repeat(32));
+        String full = "s3://backups/encrypted/full";
+        String next = "s3://backups/encrypted/next";
+        succeed(backup("create " + full + oldKey));
+        db.raw().put(utf8("raw/1"), utf8("changed"));
+        succeed(backup("create " + next + " --base " + full + newKey + oldKey));
+
+        for (String url : List.of(full, next)) {
+            for (String name : names(url)) {
+                try (InputStream in = storage(url).read(name)) {
+                    assertThat(in.readNBytes(8)).asString(UTF_8).isEqualTo("FLAREENC");
+                }
+            }
+        }
+        try (FlakyHttpProxy proxy = new FlakyHttpProxy(s3.port());
+                NodeCluster target =
+                        new NodeCluster(Files.createDirectory(root.resolve("decrypted")), 1)
+                                .init("--replicas=1", "--pd-members=1")) {
+            String restore = "restore " + next + " --pd=" + target.endpoints();
+            assertFails(backup(restore), 1, "next/MANIFEST is encrypted; pass its key");
+            assertFails(backup(restore + newKey), 1, "full/MANIFEST is encrypted with the key");
+            succeed(
+                    backup(
+                            restore + newKey + oldKey,
+                            Map.of("AWS_ENDPOINT_URL", proxy.endpoint())));
+
+            assertThat(target.client(OPTIONS).raw().scan(KeyRange.ALL))
+                    .containsExactlyElementsOf(db.raw().scan(KeyRange.ALL));
+        }
+    }
+
     /** At this rate, a command that reads a key before it fails does not end in time. */
     @ParameterizedTest
     @CsvSource({

@@ -90,7 +90,7 @@ public final class BackupClient implements Backups {
         return storage.pathTo(base)
                 .orElseThrow(() ->
                         new RequestRejectedException(
-                                "no relative path leads from %s to the base %s; both must be directories, or be in the same bucket"
+                                "no relative path leads from %s to the base %s; both must be directories, or be in the same bucket, and both or neither must be encrypted"
                                         .formatted(storage.location(), base.location())));
     }
 

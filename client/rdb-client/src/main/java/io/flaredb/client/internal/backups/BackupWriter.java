@@ -11,7 +11,6 @@ import io.flaredb.proto.backup.BackupRecord;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.NotDirectoryException;
 import java.util.ArrayDeque;
@@ -35,7 +34,6 @@ final class BackupWriter implements AutoCloseable {
     /** The uncompressed size at which a data file ends. */
     static final int FILE_BYTES = 8 << 20;
 
-    private static final String CLAIM = "STARTED";
     private static final int BUFFER_BYTES = 64 << 10;
 
     private final BackupStorage storage;
@@ -61,12 +59,11 @@ final class BackupWriter implements AutoCloseable {
             if (!StoredBackup.isEmpty(storage)) {
                 throw notEmpty();
             }
-            storage.create(
-                    CLAIM, (StoredBackup.formatId(id) + "\n").getBytes(StandardCharsets.US_ASCII));
+            storage.create(StoredBackup.CLAIM, StoredBackup.claim(id));
         } catch (FileAlreadyExistsException | NotDirectoryException e) {
             throw notEmpty();
         }
-        written.push(CLAIM);
+        written.push(StoredBackup.CLAIM);
     }
 
     private RequestRejectedException notEmpty() {
@@ -113,6 +110,7 @@ final class BackupWriter implements AutoCloseable {
         StoredBackup backup =
                 new StoredBackup(storage, description.setId(id).addAllFiles(files).build());
         backup.checkSizes(); // a cleanup job may have deleted files of the incomplete backup
+        backup.checkClaim();
         try {
             storage.create(StoredBackup.MANIFEST, ManifestCodec.encode(backup.manifest()));
         } catch (FileAlreadyExistsException e) {

@@ -16,6 +16,10 @@ final class ManifestCodec {
     static final int MAX_BYTES = 32 << 20;
 
     private static final long MAGIC = 0x464c41524542414bL;
+
+    /** "FLAREENC", with which the files of {@code rdb-backup-encryption} start. */
+    private static final long ENCRYPTED_MAGIC = 0x464c415245454e43L;
+
     private static final int FORMAT = 2;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
 
@@ -31,6 +35,11 @@ final class ManifestCodec {
     static BackupManifest decode(String file, byte[] content) {
         ByteBuffer in = ByteBuffer.wrap(content);
         int end = content.length - Integer.BYTES;
+        if (end >= HEADER_BYTES && in.getLong(0) == ENCRYPTED_MAGIC) {
+            throw new RequestRejectedException(
+                    "backup file %s is encrypted; pass its key with --key-file, or in Java with EncryptedBackupStorage"
+                            .formatted(file));
+        }
         if (end < HEADER_BYTES || in.getLong() != MAGIC) {
             throw BackupErrors.corrupt(file, "it has no manifest header");
         }

@@ -9,8 +9,10 @@ import io.flaredb.proto.backup.BackupFile;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.NoSuchFileException;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.Locale;
@@ -22,6 +24,7 @@ import java.util.zip.CRC32C;
 /** One complete backup and its storage. */
 public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
     static final String MANIFEST = "MANIFEST";
+    static final String CLAIM = "STARTED";
 
     /** Reads the manifest, and checks that every data file exists and has its size. */
     public static StoredBackup open(BackupStorage storage) {
@@ -30,6 +33,7 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
             StoredBackup backup =
                     new StoredBackup(storage, ManifestCodec.decode(file, readManifest(storage)));
             backup.checkSizes();
+            backup.checkClaim();
             return backup;
         } catch (IOException e) {
             throw BackupErrors.cannotRead(file, e);
@@ -77,6 +81,27 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
                         dataFile(i), "it has %d bytes instead of %d".formatted(size, expected));
             }
         }
+    }
+
+    /** Detects the manifest of another backup even if that manifest names no data file. */
+    void checkClaim() {
+        byte[] expected = claim(manifest.getId());
+        try (InputStream in = storage.read(CLAIM)) {
+            if (!Arrays.equals(in.readNBytes(expected.length + 1), expected)) {
+                throw BackupErrors.corrupt(
+                        locate(storage, CLAIM),
+                        "it does not hold the ID %s of %s; one of them is damaged or from another backup"
+                                .formatted(formatId(manifest.getId()), manifestFile()));
+            }
+        } catch (NoSuchFileException e) {
+            // A concurrent writer has failed, and has deleted it with its own files.
+        } catch (IOException e) {
+            throw BackupErrors.cannotRead(locate(storage, CLAIM), e);
+        }
+    }
+
+    static byte[] claim(long id) {
+        return (formatId(id) + "\n").getBytes(StandardCharsets.US_ASCII);
     }
 
     void checkChecksum(int index, CRC32C actual) {
