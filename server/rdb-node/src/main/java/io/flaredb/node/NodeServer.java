@@ -167,6 +167,7 @@ public final class NodeServer implements AutoCloseable {
             // The other nodes may not be running yet. They check the address later.
             store.addressVerifier().verify(addresses(), List.of(), Duration.ZERO);
         } else if (pd.isInitialized()) {
+            store.checkNotRunningAt(pd.addresses().addressOf(pd.memberId()));
             checkNotRolledBack();
             pd.verifyNewAddress(store.addressVerifier(), addresses(), join);
         }

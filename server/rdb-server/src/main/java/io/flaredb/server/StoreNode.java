@@ -367,13 +367,14 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Checks that the placement driver would accept this store at an address. Changes nothing.
+     * Checks that the placement driver would accept this store at an address, without registering
+     * it.
      *
-     * @return whether the store is already registered at this address
+     * @return the address at which the store is registered now, or an empty string
      * @throws PdException if it would not, or if it does not respond
      */
-    public boolean checkRegistration(PdClient pd, String address) {
-        return pd.register(registration(address).setDryRun(true).build()).getAddressUnchanged();
+    public String checkRegistration(PdClient pd, String address) {
+        return pd.register(registration(address).setDryRun(true).build()).getRegisteredAddress();
     }
 
     RegisterStoreRequest.Builder registration(String address) {

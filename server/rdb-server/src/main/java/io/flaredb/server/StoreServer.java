@@ -11,9 +11,14 @@ import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.proto.recovery.GetGenerationRequest;
+import io.flaredb.proto.recovery.GetGenerationResponse;
+import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.monitor.ServerStatus;
@@ -32,8 +37,10 @@ import io.flaredb.server.rpc.KvService;
 import io.flaredb.server.rpc.LockService;
 import io.flaredb.server.rpc.StoreService;
 import io.flaredb.server.rpc.WatchService;
+import io.flaredb.storage.DataDirectoryUnusableException;
 import io.grpc.BindableService;
 import io.grpc.ServerInterceptors;
+import io.grpc.Status;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -63,6 +70,8 @@ public final class StoreServer implements AutoCloseable {
 
     private static final long LOG_WAIT_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(30);
 
+    private static final Duration CLONE_PROBE_TIMEOUT = Duration.ofSeconds(3);
+
     private static final long READY_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     private final Path dataDir;
@@ -88,6 +97,7 @@ public final class StoreServer implements AutoCloseable {
     private final TunnelService tunnels;
 
     private volatile boolean addressVerified;
+    private volatile String unresponsiveAddress = ""; // a former address whose probe has timed out
     private final long startedNanos;
     private final TaskScheduler scheduler;
     private final boolean isNew;
@@ -117,10 +127,7 @@ public final class StoreServer implements AutoCloseable {
         try {
             checkpoints =
                     new CheckpointFile(
-                            scheduler,
-                            dataDir,
-                            node.engine()::checkDirectoryNotReplaced,
-                            options.environment().clock());
+                            scheduler, dataDir, node.engine()::checkDirectoryNotReplaced);
         } catch (RuntimeException e) {
             node.close();
             throw e;
@@ -179,7 +186,7 @@ public final class StoreServer implements AutoCloseable {
             pd.requireGeneration(node.identity().clusterId(), checkpoints.latest().getGeneration());
         }
         node.clusterVersion().raiseTo(checkpoints.latest().getClusterVersion());
-        pd.onCheckpoint(checkpoints::update);
+        pd.exchangeCheckpoints(checkpoints::latest, checkpoints::update);
         peers.addSource(() -> clusterInfo().getMembersList().stream().map(PdMember::getAddress));
         peers.start(server, address.advertised());
         tunnels = TunnelService.serve(server, address);
@@ -307,7 +314,7 @@ public final class StoreServer implements AutoCloseable {
         if (addressVerified) {
             return;
         }
-        if (node.checkRegistration(pd, address().toString())) {
+        if (checkRegistration()) {
             addressVerifier.warnInBackground(address, endpoints);
         } else {
             addressVerifier.verify(
@@ -318,19 +325,68 @@ public final class StoreServer implements AutoCloseable {
         addressVerified = true;
     }
 
+    /** Returns whether the store is already registered at its address. */
+    private boolean checkRegistration() {
+        // First, because the placement driver would reject most clones only as older copies.
+        checkpoints.latest().getStoresList().stream()
+                .map(StoreStatus::getStore)
+                .filter(store -> store.getId() == node.identity().storeId())
+                .forEach(store -> checkNotRunningAt(store.getAddress()));
+        String registered = node.checkRegistration(pd, address().toString());
+        checkNotRunningAt(registered);
+        return registered.equals(address().toString());
+    }
+
+    /**
+     * Checks that the store has moved from a former address, and is not a clone of a process that
+     * still runs there. Blocks for up to 3 s, unless the address is empty or the store's own.
+     *
+     * @throws DataDirectoryUnusableException if it is a clone
+     * @throws CancellationException if the thread is interrupted. The interrupt flag is cleared.
+     */
+    public void checkNotRunningAt(String former) {
+        String own = address().toString();
+        if (isNew || former.isEmpty() || former.equals(own) || former.equals(unresponsiveAddress)) {
+            return;
+        }
+        OneShotCall<GetGenerationResponse> call =
+                OneShotCall.start(
+                        HostAndPort.parse(former),
+                        options.environment().channelCredentials(),
+                        StoreCheckpointGrpc.getGetGenerationMethod(),
+                        GetGenerationRequest.getDefaultInstance(),
+                        CLONE_PROBE_TIMEOUT);
+        GetGenerationResponse other = call.await();
+        if (call.status().getCode() == Status.Code.DEADLINE_EXCEEDED) {
+            unresponsiveAddress = former;
+        } else if (other != null
+                && other.getClusterId() == node.identity().clusterId()
+                && other.getStore().getId() == node.identity().storeId()
+                && !other.getStore().getAddress().equals(own)) { // both addresses may lead here
+            throw new DataDirectoryUnusableException(
+                    "data directory %s is a copy of that of store %s, which is running at %s; to add a server, start with an empty data directory"
+                            .formatted(
+                                    dataDir,
+                                    Long.toUnsignedString(node.identity().storeId()),
+                                    former),
+                    null);
+        }
+    }
+
     /**
      * Checks that the placement driver would accept this store, without registering it. Returns
      * normally if no leader responds.
      *
      * @param timeout how long to repeat the search for a leader
      * @throws PdException if the leader rejects the store
+     * @throws DataDirectoryUnusableException see {@link #checkNotRunningAt}
      * @throws CancellationException if the thread is interrupted. The interrupt flag is cleared.
      */
     public void checkNotRejected(Duration timeout) {
         long deadlineNanos = scheduler.nanoTime() + timeout.toNanos();
         do {
             try {
-                var unused = node.checkRegistration(pd, address().toString());
+                var unused = checkRegistration();
                 return;
             } catch (PdException e) {
                 if (e.isRejection()) {

@@ -266,7 +266,9 @@ class RecoverPdCommandTest {
                 .cas()
                 .put(KEY, KEY);
         await().atMost(InProcessDaemon.DEADLINE)
-                .until(() -> oldPd.node().leader().checkpoint().getLogPositionsOrThrow(1) > before);
+                .until(() ->
+                        oldPd.node().leader().checkpoint().getLogPositionsOrThrow(1).getPosition()
+                                > before);
         close(store);
         StoreServer witness = listen("witness", newAddress(), InProcessDaemon.DEADLINE);
         witness.join();

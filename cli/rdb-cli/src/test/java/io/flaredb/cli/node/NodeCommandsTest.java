@@ -11,6 +11,7 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.testlog.PortAllocator;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -230,13 +231,7 @@ class NodeCommandsTest {
         InProcessDaemon third = node("c", c, a);
         assertSucceeds(init(a));
         third.close();
-        try (Stream<Path> files = Files.walk(directory.resolve("c"))) {
-            for (Path file : files.toList()) {
-                Files.copy(
-                        file,
-                        directory.resolve("copy").resolve(directory.resolve("c").relativize(file)));
-            }
-        }
+        copy("c", "copy");
         long position = pdLogPosition("copy");
         assertSucceeds(CliRun.words("raw put k v --timeout=30s --endpoints", a));
         // The first start appends the write, and the second registers the new log position.
@@ -250,6 +245,67 @@ class NodeCommandsTest {
         assertThat(rolledBack.err())
                 .contains("its PD member was not started", "has lost acknowledged writes");
         assertThat(pdLogPosition("copy")).isEqualTo(position);
+    }
+
+    @Test
+    void rejectsACloneOfARunningNodeButAcceptsAMove() throws Exception {
+        InProcessDaemon first = node("a", a, a);
+        assertSucceeds(init(a, "--replicas=1", "--pd-members=1"));
+        first.close();
+        copy("a", "clone");
+        InProcessDaemon original = node("a", a, a);
+        original.awaitReady();
+
+        InProcessDaemon clone = node("clone", b, a);
+        clone.awaitReady();
+
+        assertThat(clone.stop()).isEqualTo(1);
+        assertThat(clone.err()).contains("is a copy of that of store 1, which is running at " + a);
+        assertThat(original.stop()).isZero();
+        node("a", b, b).awaitReady();
+        assertThat(CliRun.words("store list --endpoints", b).out()).contains(b);
+    }
+
+    @Test
+    void rejectsClonesOfASeparatePdAndStore() throws Exception {
+        InProcessDaemon pd = daemon("pd", "pd", a);
+        daemon("server", "store", b, "--endpoints", a).close();
+        pd.close();
+        copy("pd", "pd-clone");
+        copy("store", "store-clone");
+        daemon("pd", "pd", a);
+        daemon("server", "store", b, "--endpoints", a);
+
+        InProcessDaemon pdClone = daemon("pd", "pd-clone", c);
+        assertThat(pdClone.stop()).isEqualTo(1);
+        InProcessDaemon storeClone = daemon("server", "store-clone", c, "--endpoints", a);
+        assertThat(storeClone.stop()).isEqualTo(1);
+
+        assertThat(pdClone.err()).contains("PD member 1, which is running at " + a);
+        assertThat(storeClone.err()).contains("store 1, which is running at " + b);
+        assertSucceeds(CliRun.words("raw put k v --timeout=30s --endpoints", a));
+    }
+
+    /** Returns when the process is ready or has exited. */
+    private InProcessDaemon daemon(String command, String name, String address, String... options)
+            throws Exception {
+        Stream<String> common =
+                Stream.of(command, "--data-dir", path(name), "--listen-addr", address);
+        InProcessDaemon daemon =
+                InProcessDaemon.launch(
+                        Stream.concat(common, Stream.of(options)).toArray(String[]::new));
+        started.add(daemon);
+        daemon.awaitReady();
+        return daemon;
+    }
+
+    private void copy(String from, String to) throws IOException {
+        Path source = directory.resolve(from);
+        try (Stream<Path> files = Files.walk(source)) {
+            for (Path file : files.toList()) {
+                Files.copy(file, directory.resolve(to).resolve(source.relativize(file)));
+            }
+        }
     }
 
     private long pdLogPosition(String name) {

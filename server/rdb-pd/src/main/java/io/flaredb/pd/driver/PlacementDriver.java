@@ -93,6 +93,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final MetadataStore state;
     private final HeartbeatTracker liveness;
     private final StoreMonitor storeMonitor;
+    private final ForkDetector forks;
     private final EventJournal journal;
     private final StoreEventLog storeEvents;
     private final HeartbeatTracker waiting; // stores waiting for bootstrap
@@ -125,6 +126,7 @@ public final class PlacementDriver implements AutoCloseable {
         this.liveness = new HeartbeatTracker(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.storeMonitor =
                 new StoreMonitor(liveness, HEARTBEAT_TIMEOUT, options.maxStoreDownTime());
+        this.forks = new ForkDetector(state, storeMonitor);
         this.journal = new EventJournal(state.events(), state.current(), environment.clock());
         this.storeEvents =
                 new StoreEventLog(
@@ -277,10 +279,17 @@ public final class PlacementDriver implements AutoCloseable {
         if (request.getNoReplace()) {
             registration.checkReplacesNoStore(state.current(), clusterId);
         }
+        StoreRecord known = state.current().storeOf(registration.uuid());
+        if (known != null) {
+            forks.check(
+                    known.id(),
+                    request.getCheckpoint(),
+                    PlacementDriverException.WrongCluster::new);
+        }
         if (request.getDryRun()) {
             decide(registration, state.current());
             return RegisterStoreResponse.newBuilder()
-                    .setAddressUnchanged(registration.keepsAddress(state.current()))
+                    .setRegisteredAddress(known == null ? "" : known.address())
                     .build();
         }
         StoreRecord store =
@@ -360,10 +369,16 @@ public final class PlacementDriver implements AutoCloseable {
      *       data directory, and both would accept writes.
      * </ul>
      *
+     * <p>It is also rejected if its checkpoint shows a fork; see {@link ForkDetector}.
+     *
      * @return the highest durable log position that the store has reported
      */
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         markStoreUp(request);
+        forks.check(
+                request.getStoreId(),
+                request.getCheckpoint(),
+                PlacementDriverException.AddressTaken::new);
         for (var region : request.getChangedRegionsList()) {
             try {
                 routes.report(region);

@@ -187,12 +187,6 @@ record StoreRegistration(
         return known == null || owner.equals(state.successorOf(known.id()));
     }
 
-    /** Returns whether the store is already registered at this address. */
-    boolean keepsAddress(ClusterState state) {
-        StoreRecord known = state.storeOf(uuid);
-        return known != null && known.address().equals(address);
-    }
-
     /** Rejects a new store whose address belongs to another store. */
     void checkReplacesNoStore(ClusterState state, long ourClusterId) {
         StoreRecord owner = otherOwner(state);

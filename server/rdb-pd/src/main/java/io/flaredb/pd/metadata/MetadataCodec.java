@@ -50,7 +50,8 @@ import org.jspecify.annotations.Nullable;
  * "split/" [u64 child id]    [u64 version of the parent][split key]
  * "step/" [u64 region id]    pdpb.ScheduledStep: the region's step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
- *                            replaced_by, incarnation, labels, lifecycle, version]
+ *                            replaced_by, incarnation, labels, lifecycle, version,
+ *                            registrations]
  * "tso-bound"                [u64 timestamp]: the high-water mark; all allocated timestamps
  *                            are below it
  * </pre>
@@ -202,6 +203,7 @@ public final class MetadataCodec {
                         .setLifecycle(store.lifecycle())
                         .setPdCandidate(store.pdCandidate())
                         .setVersion(store.version())
+                        .addAllRegistrations(store.registrations())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -452,7 +454,8 @@ public final class MetadataCodec {
                 Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
                 status.getLifecycle(),
                 status.getPdCandidate(),
-                status.getVersion());
+                status.getVersion(),
+                status.getRegistrationsList());
     }
 
     /**

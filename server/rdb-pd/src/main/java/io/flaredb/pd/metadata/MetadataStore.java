@@ -175,7 +175,7 @@ public final class MetadataStore implements HighWaterMarkStore {
                         .addAllLostStoreIds(current.recovery().lostStoreIds());
         for (StoreRecord store : current.stores().values()) {
             checkpoint
-                    .putLogPositions(store.id(), store.stats().getLogPosition())
+                    .putLogPositions(store.id(), store.logPosition())
                     .addStoresBuilder()
                     .setStore(store.descriptor())
                     .setReplacedBy(store.replacedBy())

@@ -3,10 +3,13 @@ package io.flaredb.pd.metadata;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.LogPosition;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.stream.Stream;
 
 /**
  * The persisted metadata of a registered store.
@@ -25,6 +28,8 @@ import java.util.UUID;
  * @param pdCandidate whether the process that registered last can also run a member of the
  *     placement driver
  * @param version the release of the process that registered last
+ * @param registrations the log positions with which the last 32 processes registered, oldest first
+ *     and numbered consecutively. None precedes an accepted loss of data
  */
 public record StoreRecord(
         long id,
@@ -37,7 +42,9 @@ public record StoreRecord(
         Map<String, String> labels,
         StoreLifecycle lifecycle,
         boolean pdCandidate,
-        NodeVersion version) {
+        NodeVersion version,
+        List<LogPosition> registrations) {
+    private static final int MAX_REGISTRATIONS = 32;
 
     /** Creates the record of a new store. */
     public StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
@@ -52,7 +59,8 @@ public record StoreRecord(
                 Map.of(),
                 StoreLifecycle.STORE_LIFECYCLE_ACTIVE,
                 false,
-                NodeVersion.getDefaultInstance());
+                NodeVersion.getDefaultInstance(),
+                List.of());
     }
 
     /**
@@ -77,7 +85,36 @@ public record StoreRecord(
                 labels,
                 lifecycle,
                 pdCandidate,
-                version);
+                version,
+                registrationsAfter(newIncarnation, known.getLogPosition(), nowMillis));
+    }
+
+    private List<LogPosition> registrationsAfter(
+            long newIncarnation, long position, long nowMillis) {
+        LogPosition last = logPosition();
+        boolean hasLostData = position < last.getPosition();
+        if (newIncarnation == incarnation && !hasLostData) {
+            return registrations; // a retry
+        }
+        int kept = hasLostData ? 0 : Math.min(registrations.size(), MAX_REGISTRATIONS - 1);
+        LogPosition added =
+                LogPosition.newBuilder()
+                        .setPosition(position)
+                        .setRegistration(last.getRegistration() + 1)
+                        .setRegisteredMs(nowMillis)
+                        .build();
+        return Stream.concat(
+                        registrations.stream().skip(registrations.size() - kept), Stream.of(added))
+                .toList();
+    }
+
+    /** Returns the highest log position that the store has reported since it last registered. */
+    public LogPosition logPosition() {
+        LogPosition last =
+                registrations.isEmpty()
+                        ? LogPosition.getDefaultInstance()
+                        : registrations.getLast();
+        return last.toBuilder().setPosition(stats.getLogPosition()).build();
     }
 
     /**
@@ -111,7 +148,8 @@ public record StoreRecord(
                 labels,
                 lifecycle,
                 pdCandidate,
-                version);
+                version,
+                registrations);
     }
 
     /**
@@ -129,7 +167,8 @@ public record StoreRecord(
                 labels,
                 lifecycle,
                 pdCandidate,
-                version);
+                version,
+                registrations);
     }
 
     public StoreRecord withLabels(Map<String, String> newLabels) {
@@ -144,7 +183,8 @@ public record StoreRecord(
                 newLabels,
                 lifecycle,
                 pdCandidate,
-                version);
+                version,
+                registrations);
     }
 
     public StoreRecord withLifecycle(StoreLifecycle newLifecycle) {
@@ -159,7 +199,8 @@ public record StoreRecord(
                 labels,
                 newLifecycle,
                 pdCandidate,
-                version);
+                version,
+                registrations);
     }
 
     public StoreRecord withPdCandidate(boolean candidate) {
@@ -174,7 +215,8 @@ public record StoreRecord(
                 labels,
                 lifecycle,
                 candidate,
-                version);
+                version,
+                registrations);
     }
 
     public StoreRecord withVersion(NodeVersion newVersion) {
@@ -189,7 +231,8 @@ public record StoreRecord(
                 labels,
                 lifecycle,
                 pdCandidate,
-                newVersion);
+                newVersion,
+                registrations);
     }
 
     /** Returns whether the store is neither decommissioning nor decommissioned. */

@@ -15,6 +15,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.LogPosition;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
@@ -128,8 +129,12 @@ final class RebuildPlan {
                         .addAllLostStoreIds(recovery.lostStoreIds())
                         .clearLogPositions()
                         .putAllLogPositions(
-                                Maps.transformValues(reports, StoreReport::getLogPosition))
+                                Maps.transformValues(reports, RebuildPlan::logPositionOf))
                         .build();
+    }
+
+    private static LogPosition logPositionOf(StoreReport report) {
+        return LogPosition.newBuilder().setPosition(report.getLogPosition()).build();
     }
 
     /** Returns the newest checkpoint of at least one report. */
@@ -176,7 +181,7 @@ final class RebuildPlan {
         for (StoreReport report : reports.values()) {
             report.getCheckpoint()
                     .getLogPositionsMap()
-                    .forEach((id, position) -> reached.merge(id, position, Math::max));
+                    .forEach((id, seen) -> reached.merge(id, seen.getPosition(), Math::max));
         }
         reports.forEach((id, report) -> {
             long known = reached.getOrDefault(id, 0L);

@@ -8,12 +8,16 @@ import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.rebuild.GenerationMonitor;
 import io.flaredb.pd.rebuild.PdRebuildService;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.pd.GetClusterInfoRequest;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.monitor.ServerStatus;
@@ -28,6 +32,7 @@ import java.util.function.Consumer;
 /** Serves one member of the placement driver on its own port. Thread-safe. */
 public final class PlacementDriverServer implements AutoCloseable {
     private static final Duration GRACE = Duration.ofSeconds(5);
+    private static final Duration CLONE_PROBE_TIMEOUT = Duration.ofSeconds(3);
 
     private final PdNode node;
     private final PdServices services;
@@ -86,7 +91,7 @@ public final class PlacementDriverServer implements AutoCloseable {
      * @param join addresses at which the cluster can be found
      * @param onFatal also called when the member has been removed
      * @throws PlacementDriverException.WrongCluster if {@code join} leads to another cluster than
-     *     the directory's
+     *     the directory's, or if the member is running at its former address
      */
     public static PlacementDriverServer start(
             ServerAddress address,
@@ -177,6 +182,7 @@ public final class PlacementDriverServer implements AutoCloseable {
                                     options.environment()
                                             .accessControl()
                                             .update(push.getPolicy())));
+            checkNotCloned(node, address.advertised());
             node.verifyNewAddress(verifier, address, join);
             if (createCluster && !node.isInitialized()) {
                 node.createCluster();
@@ -191,6 +197,30 @@ public final class PlacementDriverServer implements AutoCloseable {
         services.reportHealthTo(rpc);
         rpc.becomeReady();
         return server;
+    }
+
+    /** Rejects a member with a new address if it also runs at its former one. */
+    private static void checkNotCloned(PdNode node, HostAndPort address) {
+        HostAndPort former = node.addresses().of(node.memberId());
+        if (former == null || former.equals(address)) {
+            return;
+        }
+        GetClusterInfoResponse other =
+                OneShotCall.start(
+                                former,
+                                node.options().environment().channelCredentials(),
+                                PlacementDriverGrpc.getGetClusterInfoMethod(),
+                                GetClusterInfoRequest.getDefaultInstance(),
+                                CLONE_PROBE_TIMEOUT)
+                        .await();
+        // The former address may lead to this process, which names no responder before it starts.
+        if (other != null
+                && other.getClusterId() == node.clusterId()
+                && other.getResponder().getId() == node.memberId()) {
+            throw new PlacementDriverException.WrongCluster(
+                    "the data directory is a copy of that of PD member %s, which is running at %s; to add a member, start with an empty data directory and --join"
+                            .formatted(Long.toUnsignedString(node.memberId()), former));
+        }
     }
 
     /** Returns the advertised address, with the actual port. */

@@ -16,6 +16,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.LogPosition;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.recovery.StoreReport;
@@ -111,7 +112,13 @@ class RebuildPlanTest {
     @Test
     void rejectsARolledBackStoreUnlessItAllowsDataLoss() {
         StoreReport witness =
-                report(1, THREE_STORES.toBuilder().putLogPositions(2, 50).build(), ALL);
+                report(
+                        1,
+                        THREE_STORES.toBuilder()
+                                .putLogPositions(
+                                        2, LogPosition.newBuilder().setPosition(50).build())
+                                .build(),
+                        ALL);
         StoreReport rolledBack = report(2, THREE_STORES).toBuilder().setLogPosition(49).build();
 
         assertThatThrownBy(() -> plan(Set.of(3L), witness, rolledBack))
@@ -126,7 +133,7 @@ class RebuildPlanTest {
                                         Set.of(3L),
                                         witness,
                                         rolledBack.toBuilder().setAllowDataLoss(true).build())))
-                .extracting(plan -> plan.checkpoint().getLogPositionsOrThrow(2))
+                .extracting(plan -> plan.checkpoint().getLogPositionsOrThrow(2).getPosition())
                 .containsExactly(50L, 49L);
     }
 

@@ -3,10 +3,8 @@ package io.flaredb.server.checkpoint;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import org.slf4j.Logger;
@@ -25,18 +23,13 @@ public final class CheckpointFile implements AutoCloseable {
     /** About a minute of timestamps. A rebuild adds an hour, so the stored bound may lag. */
     private static final long MAX_BOUND_LAG = 60_000L << 18;
 
-    /** Log positions change with every write, so they alone cause a save only at this interval. */
-    private static final Duration LOG_POSITION_SAVE_INTERVAL = Duration.ofMinutes(1);
-
     private final TaskScheduler scheduler;
     private final ChecksummedFile file;
-    private final TimeSource clock;
     private final AtomicReference<PdCheckpoint> latest;
     private final AtomicBoolean saving = new AtomicBoolean();
     private final LogRateLimiter failureLog = new LogRateLimiter();
 
     // These fields are written while holding this object's monitor.
-    private volatile long storedNanos;
     private volatile PdCheckpoint stored;
     private boolean closed;
 
@@ -46,12 +39,9 @@ public final class CheckpointFile implements AutoCloseable {
      * @param checkDirectory throws a {@link StorageException} if the directory has been replaced
      * @throws StorageException if the file cannot be read or is corrupt
      */
-    public CheckpointFile(
-            TaskScheduler scheduler, Path dataDir, Runnable checkDirectory, TimeSource clock) {
+    public CheckpointFile(TaskScheduler scheduler, Path dataDir, Runnable checkDirectory) {
         this.file = new ChecksummedFile(dataDir, NAME, checkDirectory);
-        this.clock = clock;
         this.scheduler = scheduler;
-        this.storedNanos = clock.nanoTime();
         this.stored = file.read(PdCheckpoint.parser(), PdCheckpoint.getDefaultInstance());
         this.latest = new AtomicReference<>(stored);
     }
@@ -80,9 +70,6 @@ public final class CheckpointFile implements AutoCloseable {
         PdCheckpoint known = stored;
         PdCheckpoint.Builder compared =
                 next.toBuilder().setTimestampBound(known.getTimestampBound());
-        if (clock.nanoTime() - storedNanos < LOG_POSITION_SAVE_INTERVAL.toNanos()) {
-            compared.clearLogPositions().putAllLogPositions(known.getLogPositionsMap());
-        }
         return next.getTimestampBound() - known.getTimestampBound() > MAX_BOUND_LAG
                 || !compared.build().equals(known);
     }
@@ -123,7 +110,6 @@ public final class CheckpointFile implements AutoCloseable {
 
     private void write(PdCheckpoint checkpoint) {
         file.write(checkpoint);
-        storedNanos = clock.nanoTime();
         stored = checkpoint;
     }
 

@@ -47,7 +47,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
      * Creates the service.
      *
      * @param clusterId returns the store's cluster, or 0. It must not block
-     * @param registration returns the request with which this process registers
+     * @param registration returns the request with which this process registers. It must not block
      * @param regions returns the stored descriptors of the store's replicas
      */
     public CheckpointService(
@@ -77,6 +77,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                 GetGenerationResponse.newBuilder()
                         .setClusterId(clusterId.getAsLong())
                         .setGeneration(checkpoints.latest().getGeneration())
+                        .setStore(storeOf(registration.get()))
                         .build());
         out.onCompleted();
     }
@@ -90,7 +91,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
         RegisterStoreRequest self = requireNoPd(isCancelled);
         return StoreReport.newBuilder()
                 .setClusterId(self.getClusterId())
-                .setStore(Store.newBuilder().setId(self.getStoreId()).setAddress(self.getAddress()))
+                .setStore(storeOf(self))
                 .setCheckpoint(checkpoints.latest())
                 .setPolicy(policy.newest())
                 .addAllRegions(regions.get())
@@ -98,6 +99,10 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                 .setLogPosition(self.getLogPosition())
                 .setAllowDataLoss(self.getAllowDataLoss())
                 .build();
+    }
+
+    private static Store.Builder storeOf(RegisterStoreRequest self) {
+        return Store.newBuilder().setId(self.getStoreId()).setAddress(self.getAddress());
     }
 
     @Override

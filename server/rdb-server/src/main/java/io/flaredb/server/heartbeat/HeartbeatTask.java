@@ -404,7 +404,11 @@ public final class HeartbeatTask implements Runnable {
             recoverer.start(response.getRecoveriesList());
         } catch (PdException e) {
             if (e.isAddressTaken()) {
-                onFatal.accept(e);
+                try {
+                    engine.replicas().flush(); // after a fork, the log may have been overwritten
+                } finally {
+                    onFatal.accept(e);
+                }
             }
             throw e;
         }

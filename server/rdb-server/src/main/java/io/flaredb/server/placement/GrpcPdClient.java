@@ -45,6 +45,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * The gRPC client for the placement driver. It follows the leader, but does not wait for an
@@ -64,6 +65,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private final AtomicLong successfulCalls = new AtomicLong();
 
     private volatile Consumer<PdCheckpoint> checkpointListener = unused -> {};
+    private volatile Supplier<PdCheckpoint> latestCheckpoint = PdCheckpoint::getDefaultInstance;
 
     /**
      * Creates a client that connects on first use.
@@ -88,10 +90,20 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     }
 
     /**
-     * Passes the checkpoint of each store heartbeat response to a listener, which must not block.
+     * Sends the log positions of the latest checkpoint with each registration and store heartbeat,
+     * and passes the checkpoint of each heartbeat response to a listener. Neither may block.
      */
-    public void onCheckpoint(Consumer<PdCheckpoint> listener) {
+    public void exchangeCheckpoints(
+            Supplier<PdCheckpoint> latest, Consumer<PdCheckpoint> listener) {
+        latestCheckpoint = latest;
         checkpointListener = listener;
+    }
+
+    private PdCheckpoint.Builder seenLogPositions() {
+        PdCheckpoint latest = latestCheckpoint.get();
+        return PdCheckpoint.newBuilder()
+                .setGeneration(latest.getGeneration())
+                .putAllLogPositions(latest.getLogPositionsMap());
     }
 
     @Override
@@ -99,7 +111,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         if (request.getClusterId() != 0) {
             bind(request.getClusterId());
         }
-        return call(PlacementDriverGrpc.getRegisterStoreMethod(), request);
+        return call(
+                PlacementDriverGrpc.getRegisterStoreMethod(),
+                request.toBuilder().setCheckpoint(seenLogPositions()).build());
     }
 
     @Override
@@ -111,7 +125,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         bind(request.getClusterId()); // a new store has now persisted its cluster ID
         StoreHeartbeatResponse response =
-                call(PlacementDriverGrpc.getStoreHeartbeatMethod(), request);
+                call(
+                        PlacementDriverGrpc.getStoreHeartbeatMethod(),
+                        request.toBuilder().setCheckpoint(seenLogPositions()).build());
         if (!locator.observeGeneration(response.getCheckpoint().getGeneration())) {
             String address = locator.lastAddress();
             locator.onFailure(address, null);

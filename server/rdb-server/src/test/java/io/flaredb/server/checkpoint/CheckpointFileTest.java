@@ -3,23 +3,19 @@ package io.flaredb.server.checkpoint;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.proto.pd.LogPosition;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.storage.DataCorruptionException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class CheckpointFileTest {
     private static final PdCheckpoint SECOND =
             PdCheckpoint.newBuilder().setGeneration(2).setNextPeerId(9).build();
-
-    private final AtomicLong nanos = new AtomicLong();
 
     @TempDir Path directory;
 
@@ -37,17 +33,15 @@ class CheckpointFileTest {
     }
 
     @Test
-    void savesABanImmediatelyButLogPositionsOncePerMinute() {
-        PdCheckpoint advanced = SECOND.toBuilder().putLogPositions(1, 50).build();
+    void savesBansAndLogPositionsImmediately() {
+        LogPosition position = LogPosition.newBuilder().setPosition(50).build();
         try (CheckpointFile file = open()) {
             file.startGeneration(SECOND);
+
             assertThat(file.needsSave(SECOND.toBuilder().addLostStoreIds(3).build())).isTrue();
-            assertThat(file.needsSave(advanced)).isFalse();
-
-            nanos.set(Duration.ofMinutes(1).toNanos());
-
-            assertThat(file.needsSave(advanced)).isTrue();
-            assertThat(file.needsSave(SECOND)).isFalse();
+            assertThat(file.needsSave(SECOND.toBuilder().putLogPositions(1, position).build()))
+                    .isTrue();
+            assertThat(file.needsSave(SECOND.toBuilder().setTimestampBound(1).build())).isFalse();
         }
     }
 
@@ -65,7 +59,6 @@ class CheckpointFileTest {
     }
 
     private CheckpointFile open() {
-        return new CheckpointFile(
-                TaskScheduler.SYSTEM, directory, () -> {}, new TimeSource(() -> 0, nanos::get));
+        return new CheckpointFile(TaskScheduler.SYSTEM, directory, () -> {});
     }
 }
