@@ -35,6 +35,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final ChecksumWorker worker;
     private final RegionClock clock;
     private final SnapshotPins pins;
+    private final InstallGate installGate;
     private final Neighbors neighbors;
     private final Runnable onApplied;
     private final long lastIndexAtStart;
@@ -93,11 +94,13 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             ChecksumWorker worker,
             RegionClock clock,
             SnapshotPins pins,
+            InstallGate installGate,
             Neighbors neighbors,
             Runnable onApplied) {
         this.onApplied = onApplied;
         this.neighbors = neighbors;
         this.pins = pins;
+        this.installGate = installGate;
         this.engine = engine;
         this.kv = kv;
         this.descriptorHolder = descriptorHolder;
@@ -165,6 +168,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public void checkSnapshot(ApplyState snapshot) {
+        installGate.check();
         engine.replicas().checkInstallable(kv.region(), kv.bounds(), snapshot);
     }
 

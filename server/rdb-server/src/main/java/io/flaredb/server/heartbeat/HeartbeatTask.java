@@ -391,7 +391,9 @@ public final class HeartbeatTask implements Runnable {
      */
     private void sendStoreHeartbeat(StoreHeartbeatRequest heartbeat) {
         try {
+            long sentNanos = clock.nanoTime();
             StoreHeartbeatResponse response = pd.storeHeartbeat(heartbeat);
+            regions.installGate().onHeartbeatAccepted(sentNanos);
             checkNotRolledBack(response.getLogPosition());
             clusterVersion.raiseTo(response.getClusterVersion());
             policy.update(self.clusterId(), response.getPolicy());

@@ -16,6 +16,7 @@ import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
+import io.flaredb.server.apply.InstallGate;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.control.ChangeRejectedException;
@@ -61,6 +62,7 @@ public final class PeerRegistry {
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
     private final ProposalLimiter proposalLimiter;
+    private final InstallGate installGate;
 
     /** The regions that this store leads, by start key. Rebuilt on the first use after a change. */
     private volatile Supplier<NavigableMap<Bytes, RegionPeer>> leaders =
@@ -96,6 +98,7 @@ public final class PeerRegistry {
         this.loop = loop;
         this.reportChanges = new CoalescingTrigger(loop, this::deliverChanges);
         this.elapsed = new ElapsedClock(clock);
+        this.installGate = new InstallGate(clock::nanoTime);
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
@@ -167,6 +170,10 @@ public final class PeerRegistry {
                 historyRetention,
                 sessionCache,
                 this::onChanged);
+    }
+
+    public InstallGate installGate() {
+        return installGate;
     }
 
     /** Returns the clock on which the region time of all replicas is based. */
@@ -357,6 +364,7 @@ public final class PeerRegistry {
                         checksumWorker,
                         peer.clock(),
                         peer.pins(),
+                        installGate,
                         new LocalNeighbors(peer),
                         loop::signal);
         peer.history().restartAt(engine.applyState(peer.id()));

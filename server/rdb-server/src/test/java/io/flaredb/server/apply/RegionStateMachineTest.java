@@ -1,6 +1,7 @@
 package io.flaredb.server.apply;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
@@ -20,10 +21,13 @@ import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -44,6 +48,9 @@ class RegionStateMachineTest {
     private final RegionClock clock =
             new RegionClock(new ElapsedClock(new TimeSource(() -> 0, () -> 0)));
 
+    private final AtomicLong gateNanos = new AtomicLong();
+    private final InstallGate gate = new InstallGate(gateNanos::get);
+
     @TempDir Path dir;
     private StorageEngine engine;
     private RegionStateMachine machine;
@@ -56,6 +63,22 @@ class RegionStateMachineTest {
         machine.apply(List.of(entry(write(new Command.CompareAndSwap(KEY, 0, VALUE)))));
     }
 
+    @Test
+    void delaysSnapshotsAfterAPauseUntilAHeartbeatIsAcceptedOrForTenSeconds() {
+        ApplyState snapshot = engine.applyState(REGION);
+        gateNanos.addAndGet(Duration.ofMinutes(1).toNanos());
+        gate.onHeartbeatAccepted(0); // sent before the pause
+        assertThatIllegalStateException().isThrownBy(() -> machine.checkSnapshot(snapshot));
+
+        gate.onHeartbeatAccepted(gateNanos.get());
+        machine.checkSnapshot(snapshot);
+
+        gateNanos.addAndGet(Duration.ofMinutes(1).toNanos());
+        assertThatIllegalStateException().isThrownBy(() -> machine.checkSnapshot(snapshot));
+        gateNanos.addAndGet(Duration.ofSeconds(10).toNanos());
+        machine.checkSnapshot(snapshot);
+    }
+
     private RegionStateMachine machine() {
         return new RegionStateMachine(
                 engine,
@@ -66,6 +89,7 @@ class RegionStateMachineTest {
                 new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),
                 clock,
                 new SnapshotPins(engine, REGION, clock),
+                gate,
                 new NoNeighbors(),
                 () -> {});
     }

@@ -11,6 +11,14 @@ import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.pd.LogPosition;
+import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -139,5 +147,56 @@ class NodeRestartIT {
             assertThat(after.raw().get(KEY)).contains(Bytes.utf8("later"));
             assertThat(after.tso().next()).isGreaterThan(timestamp);
         }
+    }
+
+    @Test
+    void rejectsAndReportsTheOnlyNodeWithTheWritesThatARollbackHasLost() {
+        try (NodeCluster cluster = new NodeCluster(directory, 3).init()) {
+            Node current = cluster.node(0);
+            Node restored = cluster.node(1);
+            Node lagging = cluster.node(2);
+            long currentId = current.storeId();
+            long restoredId = restored.storeId();
+            Path older = directory.resolve("older");
+            lagging.kill();
+            restored.pause();
+            DirectoryTree.copy(restored.spec().data(), older);
+            restored.resume();
+            FlareDb before = cluster.client(PATIENT);
+            long copied = logPosition(older);
+            await().atMost(FlareProcess.DEADLINE)
+                    .until(() -> {
+                        before.raw().put(KEY, Bytes.utf8("lost"));
+                        return savedLogPosition(current.spec().data(), restoredId) > copied;
+                    });
+            current.kill();
+            restored.kill();
+            DirectoryTree.restore(older, restored.spec().data());
+            restored.launch();
+            cluster.start(lagging);
+            assertThat(restored.awaitReady()).isEmpty();
+
+            current.launch();
+
+            assertThat(current.awaitReady().orElseThrow().errorLine())
+                    .contains("store " + currentId + " cannot rejoin", "older copy");
+            assertThat(cluster.cli().run("health").stdout())
+                    .contains("degraded", "acknowledged writes that the cluster has lost");
+        }
+    }
+
+    private static long logPosition(Path node) {
+        try (StorageEngine engine =
+                StorageEngine.open(node.resolve("store"), PdNode.STORAGE, ProcessRole.STORE)) {
+            return engine.replicas().durableLogPosition();
+        }
+    }
+
+    /** Reads a store's log position from the checkpoint in a node's directory. */
+    private static long savedLogPosition(Path node, long storeId) throws IOException {
+        byte[] file = Files.readAllBytes(node.resolve("store/PD_CHECKPOINT"));
+        return PdCheckpoint.parseFrom(ByteBuffer.wrap(file).position(Integer.BYTES))
+                .getLogPositionsOrDefault(storeId, LogPosition.getDefaultInstance())
+                .getPosition();
     }
 }
