@@ -132,6 +132,8 @@ tests:
         values: 0+1x30
       - series: 'flaredb_server_unreachable{job="flaredb",instance="db1"}'
         values: 1+0x30
+      - series: 'flaredb_consistency_checks_total{job="flaredb",instance="db1",result="minority"}'
+        values: 0+0x10 1+0x19
       - series: 'flaredb_clock_skew_seconds{job="flaredb",instance="db1"}'
         values: -60+0x30
       - series: 'flaredb_tso_ahead_seconds{job="flaredb",instance="db1"}'
@@ -163,6 +165,7 @@ tests:
           - {labels: '{alertname="FlareDbQuorumLost"}', value: 1}
           - {labels: '{alertname="FlareDbRegionsUnavailable"}', value: 1}
           - {labels: '{alertname="FlareDbRegionsUnderReplicated"}', value: 1}
+          - {labels: '{alertname="FlareDbReplicasDiffer"}', value: 1}
           - {labels: '{alertname="FlareDbProcessDown"}', value: 1}
           - {labels: '{alertname="FlareDbStoreDown"}', value: 1}
           - {labels: '{alertname="FlareDbPdMemberUnreachable"}', value: 1}

@@ -32,6 +32,17 @@ groups:
           summary: '{{ $value }} regions of {{ $labels.job }} are under-replicated'
           description: Another failure can make them unavailable. Run "flaredb health" for the cause.
 
+      # A rebuild can end between two scrapes, so the counter keeps it visible.
+      - alert: FlareDbReplicasDiffer
+        expr: >-
+          max by (job) (flaredb_cluster_inconsistencies) > 0
+          or sum by (job) (increase(flaredb_consistency_checks_total{result="minority"}[1h])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A replica of {{ $labels.job }} differs from the others, or did within the last hour
+          description: Run "flaredb health" and "flaredb events" for the store and the region.
+
       - alert: FlareDbProcessDown
         expr: up{job=~"flaredb.*"} == 0
         for: 1m

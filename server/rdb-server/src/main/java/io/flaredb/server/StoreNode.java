@@ -14,6 +14,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.RaftPeer;
@@ -435,7 +436,8 @@ public final class StoreNode implements AutoCloseable {
     /** Starts the replicas and the heartbeats. */
     public synchronized void start() {
         banDetector().checkBeforeStart(storedRegions());
-        requireRuntime().start();
+        requireRuntime()
+                .start(services.inconsistencies().getOrDefault(identity.storeId(), List.of()));
         transactions.start();
         snapshotSteps.start();
     }
@@ -581,6 +583,12 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the verifier that confirms membership changes with a region's other replicas. */
     public MembershipVerifier membershipVerifier() {
         return requireRuntime().verifier();
+    }
+
+    /** Returns the unresolved findings of this store's consistency checks. */
+    public List<Inconsistency> inconsistencies() {
+        StoreRuntime current = runtime;
+        return current == null ? List.of() : current.consistency().findings();
     }
 
     /** Returns the component that reclaims the disk space of deleted data. */

@@ -26,6 +26,8 @@ import java.util.function.Consumer;
  *     least 1
  * @param heartbeatInterval the interval between heartbeats to the placement driver, which also
  *     paces the checks for reclaimable disk space; between 100 ms and 1 minute
+ * @param consistencyCheckPeriod how often each replica is compared with its peers; between 1 s and
+ *     30 days
  * @param joinTimeout how long a starting store waits for the placement driver
  * @param allowDataLoss whether the store starts even though its data directory has been rolled
  *     back. It may then have lost votes and acknowledged writes.
@@ -46,6 +48,7 @@ public record StoreOptions(
         Duration electionTimeout,
         long snapshotCount,
         Duration heartbeatInterval,
+        Duration consistencyCheckPeriod,
         Duration joinTimeout,
         boolean allowDataLoss,
         boolean allowReplacement,
@@ -60,6 +63,12 @@ public record StoreOptions(
         checkRange("session-ttl", sessionTtl, "1 s and 1 day", 1_000, 86_400_000);
         checkRange("election-timeout", electionTimeout, "100 ms and 60 s", 100, 60_000);
         checkRange("heartbeat-interval", heartbeatInterval, "100 ms and 1 min", 100, 60_000);
+        checkRange(
+                "consistency-check-period",
+                consistencyCheckPeriod,
+                "1 s and 30 days",
+                1_000,
+                30 * 86_400_000L);
         labels = StoreLabels.copyOf(labels);
     }
 
@@ -81,6 +90,7 @@ public record StoreOptions(
                 Duration.ofSeconds(1),
                 100_000,
                 Duration.ofSeconds(2),
+                Duration.ofDays(1),
                 Duration.ofSeconds(30),
                 false,
                 true,
@@ -118,6 +128,10 @@ public record StoreOptions(
 
     public StoreOptions withHeartbeatInterval(Duration value) {
         return with(draft -> draft.heartbeatInterval = value);
+    }
+
+    public StoreOptions withConsistencyCheckPeriod(Duration value) {
+        return with(draft -> draft.consistencyCheckPeriod = value);
     }
 
     public StoreOptions withJoinTimeout(Duration value) {
@@ -171,6 +185,7 @@ public record StoreOptions(
         private Duration electionTimeout;
         private long snapshotCount;
         private Duration heartbeatInterval;
+        private Duration consistencyCheckPeriod;
         private Duration joinTimeout;
         private boolean allowDataLoss;
         private boolean allowReplacement;
@@ -189,6 +204,7 @@ public record StoreOptions(
             electionTimeout = from.electionTimeout;
             snapshotCount = from.snapshotCount;
             heartbeatInterval = from.heartbeatInterval;
+            consistencyCheckPeriod = from.consistencyCheckPeriod;
             joinTimeout = from.joinTimeout;
             allowDataLoss = from.allowDataLoss;
             allowReplacement = from.allowReplacement;
@@ -209,6 +225,7 @@ public record StoreOptions(
                     electionTimeout,
                     snapshotCount,
                     heartbeatInterval,
+                    consistencyCheckPeriod,
                     joinTimeout,
                     allowDataLoss,
                     allowReplacement,

@@ -7,6 +7,7 @@ import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.monitor.MetricGroup;
@@ -21,6 +22,7 @@ import io.flaredb.server.change.ReplicaReconciler;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.consistency.ConsistencyChecker;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.DeadlineSource;
@@ -70,6 +72,7 @@ record StoreRuntime(
         StallDetector stallDetector,
         RegionRecoverer recoverer,
         BanDetector banDetector,
+        ConsistencyChecker consistency,
         ExpiryScheduler expiry) {
 
     /**
@@ -143,6 +146,16 @@ record StoreRuntime(
                 new RegionRecoverer(engine, regions, lifecycle, options.environment());
         BanDetector banDetector =
                 new BanDetector(dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
+        ConsistencyChecker consistency =
+                new ConsistencyChecker(
+                        loop,
+                        engine,
+                        regions,
+                        lifecycle,
+                        storeAdmin,
+                        options.consistencyCheckPeriod(),
+                        options.environment().newMetricGroup(),
+                        heartbeats::trigger);
         HeartbeatTask heartbeatTask =
                 new HeartbeatTask(
                         self,
@@ -162,6 +175,7 @@ record StoreRuntime(
                         stallDetector::isStalled,
                         recoverer,
                         banDetector,
+                        consistency::findings,
                         traffic,
                         options.sessionTtl(),
                         options.environment(),
@@ -189,6 +203,7 @@ record StoreRuntime(
                 stallDetector,
                 recoverer,
                 banDetector,
+                consistency,
                 new ExpiryScheduler(
                         options.environment().scheduler(),
                         engine,
@@ -263,8 +278,13 @@ record StoreRuntime(
         heartbeats.trigger();
     }
 
-    /** Starts the replicas and the heartbeats. */
-    void start() {
+    /**
+     * Starts the replicas and the heartbeats.
+     *
+     * @param inconsistencies the findings that the store's previous process has reported
+     */
+    void start(List<Inconsistency> inconsistencies) {
+        consistency.start(inconsistencies);
         expiry.start();
         regions.startAll(this::onRegionsChanged);
         changes.loop.repeat(Duration.ofSeconds(1), lifecycle::followLog); // if an event has failed

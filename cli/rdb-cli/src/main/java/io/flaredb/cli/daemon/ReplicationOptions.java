@@ -59,11 +59,22 @@ public final class ReplicationOptions {
                             + " further behind receives a snapshot. Default: 100000.")
     private int snapshotCount;
 
+    @Option(
+            names = "--consistency-check-period",
+            paramLabel = "DURATION",
+            defaultValue = "24h",
+            converter = CheckPeriodConverter.class,
+            description =
+                    "How often each replica is compared with the other replicas of its region, from"
+                            + " 1s to 720h. A store also compares its replicas after each start. Default: 24h.")
+    private Duration consistencyCheckPeriod;
+
     public StoreOptions applyTo(StoreOptions options) {
         return options.withLeaseReads(readMode == ReadMode.LEASE)
                 .withElectionTimeout(electionTimeout)
                 .withSessionTtl(sessionTtl)
-                .withSnapshotCount(snapshotCount);
+                .withSnapshotCount(snapshotCount)
+                .withConsistencyCheckPeriod(consistencyCheckPeriod);
     }
 
     /** Returns these options as arguments for a child process. */
@@ -72,6 +83,7 @@ public final class ReplicationOptions {
                 "--read-mode=" + Converters.Choice.name(readMode),
                 "--election-timeout=" + electionTimeout.toMillis() + "ms",
                 "--session-ttl=" + sessionTtl.toMillis() + "ms",
+                "--consistency-check-period=" + consistencyCheckPeriod.toMillis() + "ms",
                 "--snapshot-count=" + snapshotCount);
     }
 
@@ -90,6 +102,12 @@ public final class ReplicationOptions {
     static final class SessionTtlConverter extends Converters.Durations {
         SessionTtlConverter() {
             super(Duration.ofSeconds(1), Duration.ofDays(1), "1s and 1440m");
+        }
+    }
+
+    static final class CheckPeriodConverter extends Converters.Durations {
+        CheckPeriodConverter() {
+            super(Duration.ofSeconds(1), Duration.ofDays(30), "1s and 720h");
         }
     }
 

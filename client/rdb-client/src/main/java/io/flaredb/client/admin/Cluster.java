@@ -282,7 +282,8 @@ public interface Cluster {
      * finished shortly before the timeout are reported as {@link ConsistencyReport.Missing}.
      *
      * <p>The check reads the entire region, so a large region needs a timeout of several minutes.
-     * The client waits at most 10 s for a leader to start the check.
+     * The client waits at most 10 s for a leader to start the check. The stores also run it in the
+     * background. After any check, a replica that differs from the majority is rebuilt.
      *
      * @throws RequestRejectedException if the store is embedded and therefore has only one replica
      */

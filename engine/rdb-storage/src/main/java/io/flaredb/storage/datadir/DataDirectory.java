@@ -50,6 +50,9 @@ public final class DataDirectory implements AutoCloseable {
     /** Holds the SST files of snapshots that are being sent or received. */
     private static final String STAGING = "staging";
 
+    /** Holds the SST files of replicas that differed from the majority. */
+    private static final String QUARANTINE = "quarantine";
+
     private static final byte[] MARKER_TEXT =
             "This is a FlareDB data directory. Do not modify its contents.\n"
                     .getBytes(StandardCharsets.UTF_8);
@@ -228,6 +231,21 @@ public final class DataDirectory implements AutoCloseable {
             return Files.createDirectories(staging);
         } catch (IOException e) {
             throw unusable(staging, e);
+        }
+    }
+
+    /**
+     * Moves a staging directory to where it survives restarts. Only the operator deletes it.
+     *
+     * @return the new path, which ends in {@code name}
+     */
+    public Path quarantine(Path staging, String name) {
+        Path target = path.resolve(QUARANTINE).resolve(name);
+        try {
+            Files.createDirectories(path.resolve(QUARANTINE));
+            return Files.move(staging, target);
+        } catch (IOException e) {
+            throw unusable(target, e);
         }
     }
 

@@ -292,6 +292,24 @@ public final class ReplicaStorage {
     }
 
     /**
+     * Saves a copy of a region's data for analysis, like {@link #export}.
+     *
+     * @return the directory of the copy, which no other copy overwrites
+     * @throws NotWritableException unless the copy and a snapshot of the region both fit
+     */
+    public Path quarantine(RegionId region, KeyRange range, BooleanSupplier cancelled) {
+        checkSpaceFor(2 * approximateSizeBytes(range));
+        Path files = staging("quarantine");
+        try {
+            export(region, range, files, cancelled);
+            String name = "region-%s-index-%d".formatted(region, log(region).lastIndex());
+            return engine.dataDirectory().quarantine(files, name);
+        } finally {
+            staging("quarantine"); // deletes an incomplete copy
+        }
+    }
+
+    /**
      * Computes a checksum of a region's data and version counters. Returns as soon as a RocksDB
      * snapshot is taken, so later writes do not affect the result. The data is then read on {@code
      * executor}, and closing the engine waits for that.
@@ -739,7 +757,7 @@ public final class ReplicaStorage {
      * @param name identifies the directory; the same name always gives the same path
      */
     public Path staging(String name) {
-        return engine.staging(name);
+        return engine.dataDirectory().staging(name);
     }
 
     /** Connects a Raft log to the write failure guard and to the data instance. */

@@ -508,8 +508,8 @@ public final class StorageEngine implements KvView, AutoCloseable {
         }
     }
 
-    Path staging(String name) {
-        return directory.staging(name);
+    DataDirectory dataDirectory() {
+        return directory;
     }
 
     RocksHandle rocks() {

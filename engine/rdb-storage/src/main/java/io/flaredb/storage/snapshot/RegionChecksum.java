@@ -26,8 +26,9 @@ import org.rocksdb.Snapshot;
  *     accidental divergence but not tampering
  * @param rawKeys the number of raw keys
  * @param casKeys the number of CAS keys
+ * @param sizeBytes the uncompressed size of the data that the checksum covers
  */
-public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
+public record RegionChecksum(long checksum, long rawKeys, long casKeys, long sizeBytes) {
     private static final int ENTRIES_BETWEEN_CHECKS = 256; // an entry is up to 4 MiB
 
     /**
@@ -84,7 +85,8 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             return new RegionChecksum(
                     hasher.value(),
                     counts.getOrDefault(ColumnFamily.RAW, 0L),
-                    counts.getOrDefault(ColumnFamily.CAS, 0L));
+                    counts.getOrDefault(ColumnFamily.CAS, 0L),
+                    hasher.sizeBytes);
         } finally {
             store.release(snapshot);
         }
@@ -106,6 +108,7 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
     private static final class Hasher {
         private final CRC32 high = new CRC32();
         private final CRC32C low = new CRC32C();
+        private long sizeBytes;
 
         /** Includes the length, so that moving a boundary between fields changes the checksum. */
         void add(byte[] field) {
@@ -114,6 +117,7 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             high.update(field);
             low.update(length);
             low.update(field);
+            sizeBytes += length.length + field.length;
         }
 
         long value() {

@@ -93,7 +93,15 @@ record EtcdProbes(KeySpaceClient keySpace, EtcdMetrics metrics) {
             case "/readyz/serializable_read" ->
                     keySpace.readReplica(ALARMS, KeySpaceClient.AS_NODE);
             case "/readyz/linearizable_read" -> keySpace.state(KeySpaceClient.AS_NODE);
-            // There is no alarm CORRUPT, and every member serves every call.
+            // In etcd, one member's alarm fails all probes. Here the other nodes keep serving.
+            case "/readyz/data_corruption" ->
+                    keySpace.isCorrupt()
+                            ? CompletableFuture.failedFuture(
+                                    Status.UNAVAILABLE
+                                            .withDescription("alarm activated: CORRUPT")
+                                            .asException())
+                            : CompletableFuture.completedFuture(null);
+            // Every member serves every call.
             default -> CompletableFuture.completedFuture(null);
         };
     }
@@ -118,6 +126,9 @@ record EtcdProbes(KeySpaceClient keySpace, EtcdMetrics metrics) {
     }
 
     private CompletableFuture<HttpReply> health(Map<String, List<String>> query) {
+        if (keySpace.isCorrupt() && !query.getOrDefault("exclude", List.of()).contains("CORRUPT")) {
+            return CompletableFuture.completedFuture(healthReply("ALARM CORRUPT"));
+        }
         boolean isLocal = query.getOrDefault("serializable", List.of()).contains("true");
         boolean ignoresSpace = query.getOrDefault("exclude", List.of()).contains("NOSPACE");
         return (isLocal

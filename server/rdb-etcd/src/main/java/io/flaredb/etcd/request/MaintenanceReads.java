@@ -6,6 +6,7 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.TxnPlan;
+import io.flaredb.etcd.proto.AlarmMember;
 import io.flaredb.etcd.proto.AlarmResponse;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.HashPage;
@@ -23,7 +24,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.zip.CRC32C;
 
 /** Builds the read operations of etcd's {@code Maintenance} service. */
-record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
+public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     /** A larger key space has an estimated size. */
     private static final int EXACT_SIZE_BYTES = 256 << 10;
 
@@ -50,14 +51,16 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                                     .setRaftIndex(appliedIndex)
                                     .setRaftAppliedIndex(appliedIndex);
                     for (var alarm : alarmsOf(state, region).getAlarmsList()) {
-                        status.addErrors(
-                                "memberID:%s alarm:%s "
-                                        .formatted(
-                                                Long.toUnsignedString(alarm.getMemberID()),
-                                                alarm.getAlarm()));
+                        status.addErrors(describe(alarm));
                     }
                     return KeySpaceResponse.newBuilder().setStatus(status);
                 });
+    }
+
+    /** Formats an alarm as etcd does in the errors of a status. */
+    public static String describe(AlarmMember alarm) {
+        return "memberID:%s alarm:%s "
+                .formatted(Long.toUnsignedString(alarm.getMemberID()), alarm.getAlarm());
     }
 
     /** RocksDB's estimate reads no entries, but it is coarse for a small range. */

@@ -17,12 +17,14 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.StatusResponse;
+import io.flaredb.etcd.request.MaintenanceReads;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.stub.ServerCalls;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 
 /**
  * Serves etcd's {@code Maintenance} service. As in etcd, the status and the hashes describe the
@@ -96,6 +98,8 @@ public final class EtcdMaintenanceService implements BindableService {
                                     .setStorageVersion(MINOR_VERSION)
                                     .setDowngradeInfo(DowngradeInfo.getDefaultInstance());
                     status.setRaftTerm(status.getHeader().getRaftTerm());
+                    keySpace.corruptAlarms()
+                            .forEach(alarm -> status.addErrors(MaintenanceReads.describe(alarm)));
                     if (status.getLeader() == 0) {
                         status.addErrors(
                                 String.valueOf(EtcdError.NO_LEADER.status().getDescription()));
@@ -108,7 +112,7 @@ public final class EtcdMaintenanceService implements BindableService {
         if (request.getAction() == AlarmRequest.AlarmAction.ACTIVATE
                 && request.getAlarm() == AlarmType.CORRUPT) {
             throw UnofferedMethods.failure(
-                    "the alarm CORRUPT", "use 'flaredb region check-consistency'");
+                    "activating the alarm CORRUPT", "use 'flaredb region check-consistency'");
         }
         return keySpace.execute(KeySpaceRequest.newBuilder().setAlarm(request).build(), context)
                 .thenApply(response -> {
@@ -116,7 +120,11 @@ public final class EtcdMaintenanceService implements BindableService {
                     var alarms =
                             AlarmResponse.newBuilder()
                                     .setHeader(keySpace.header(response.getRevision()));
-                    response.getAlarm().getAlarmsList().stream()
+                    // CORRUPT cannot be deactivated. It ends when the replicas agree.
+                    boolean isGet = request.getAction() == AlarmRequest.AlarmAction.GET;
+                    Stream.concat(
+                                    response.getAlarm().getAlarmsList().stream(),
+                                    isGet ? keySpace.corruptAlarms().stream() : Stream.empty())
                             .filter(each -> !isFiltered || each.getAlarm() == request.getAlarm())
                             .forEach(alarms::addAlarms);
                     return alarms.build();

@@ -6,6 +6,8 @@ import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.AlarmMember;
+import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -30,6 +32,7 @@ import io.flaredb.server.request.Responder;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
@@ -100,6 +103,25 @@ public final class KeySpaceClient {
                 return timeout;
             }
         };
+    }
+
+    /**
+     * Returns etcd's alarm CORRUPT for each store that has an inconsistent replica of any region,
+     * as of this store's last heartbeat.
+     */
+    public List<AlarmMember> corruptAlarms() {
+        return node.services().inconsistencies().keySet().stream()
+                .map(id ->
+                        AlarmMember.newBuilder()
+                                .setMemberID(id)
+                                .setAlarm(AlarmType.CORRUPT)
+                                .build())
+                .toList();
+    }
+
+    /** Returns whether this store has an inconsistent replica. */
+    public boolean isCorrupt() {
+        return !node.inconsistencies().isEmpty();
     }
 
     public EtcdRequestLimits limits() {

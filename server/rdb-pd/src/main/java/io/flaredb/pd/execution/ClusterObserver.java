@@ -10,6 +10,7 @@ import io.flaredb.pd.schedule.StepLimits;
 import io.flaredb.pd.schedule.StoreView;
 import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.StoreStats;
@@ -129,17 +130,42 @@ final class ClusterObserver {
     private List<RegionView> regions(ClusterState state) {
         Duration mergeDelay = Duration.ofMillis(regionSettings().getMergeDelayMs());
         List<RegionView> regions = new ArrayList<>(state.regions().size());
+        Set<Long> disputed = disputedRegionIds(state);
         boolean leftMayMerge = false;
         for (RegionRoute route : state.regions().values()) {
             boolean mayMerge = mergeTimer.mayMerge(route.getRegion().getId(), mergeDelay);
             regions.add(
-                    region(route, leftMayMerge && mayMerge && route.getRegion().getAutoMerge()));
+                    region(
+                            route,
+                            leftMayMerge && mayMerge && route.getRegion().getAutoMerge(),
+                            disputed));
             leftMayMerge = mayMerge;
         }
         return regions;
     }
 
-    private RegionView region(RegionRoute route, boolean mayJoinLeft) {
+    /**
+     * Returns the regions whose replicas differ without a majority. A step could delete the correct
+     * replica, or give a wrong one the majority by copying it. These regions therefore appear to
+     * have no leader, which excludes them from all steps.
+     */
+    private static Set<Long> disputedRegionIds(ClusterState state) {
+        Set<Long> disputed = new HashSet<>();
+        for (StoreRecord store : state.stores().values()) {
+            for (Inconsistency finding : store.stats().getInconsistenciesList()) {
+                RegionRoute route = state.regions().find(finding.getRegionId());
+                if (!finding.getRebuilding()
+                        && route != null
+                        && route.getRegion().getPeersList().stream()
+                                .anyMatch(peer -> peer.getStoreId() == store.id())) {
+                    disputed.add(finding.getRegionId());
+                }
+            }
+        }
+        return disputed;
+    }
+
+    private RegionView region(RegionRoute route, boolean mayJoinLeft, Set<Long> disputed) {
         long id = route.getRegion().getId();
         Set<Long> unresponsivePeers = heartbeats.unresponsivePeerIds(id);
         List<Long> stores = new ArrayList<>();
@@ -153,7 +179,9 @@ final class ClusterObserver {
         return new RegionView(
                 id,
                 stores,
-                heartbeats.hasLeader(id) ? route.getLeader().getStoreId() : 0,
+                heartbeats.hasLeader(id) && !disputed.contains(id)
+                        ? route.getLeader().getStoreId()
+                        : 0,
                 unresponsive,
                 heartbeats.loadOf(route.getRegion()),
                 mayJoinLeft);

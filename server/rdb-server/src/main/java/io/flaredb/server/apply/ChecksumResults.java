@@ -1,48 +1,49 @@
 package io.flaredb.server.apply;
 
+import org.jspecify.annotations.Nullable;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 
-/**
- * Retains a replica's most recent consistency check results. A caller may request a result before
- * the replica has applied the check's log entry. Thread-safe.
- */
+/** Retains a replica's most recent consistency check results. Thread-safe. */
 public final class ChecksumResults {
     private static final int MAX_RESULTS = 32;
 
     private final Map<Long, CompletableFuture<Result>> byId = new LinkedHashMap<>();
 
+    private volatile Consumer<Result> listener = result -> {};
+
     /**
      * The checksum of a replica.
      *
      * @param index the log index of the check's entry
+     * @param range the replica's key range at that index
+     * @param generation identifies the data; see {@link
+     *     io.flaredb.storage.engine.ReplicaStorage#generation}
      */
-    public record Result(long index, RegionChecksum checksum) {}
+    public record Result(
+            long checkId, long index, KeyRange range, long generation, RegionChecksum checksum) {}
 
-    /** Returns a future that completes when the replica has computed the checksum. */
-    public synchronized CompletableFuture<Result> get(long checkId) {
-        CompletableFuture<Result> result = byId.get(checkId);
-        if (result == null) {
-            result = new CompletableFuture<>();
-            byId.put(checkId, result);
-            if (byId.size() > MAX_RESULTS) {
-                byId.remove(byId.keySet().iterator().next());
-            }
-        }
-        return result;
+    /** Sets the receiver of all later results. It must not block. */
+    public void setListener(Consumer<Result> value) {
+        listener = value;
     }
 
-    /** Completes a check's result when {@code computed} completes. Never blocks. */
-    void track(long checkId, long index, CompletableFuture<RegionChecksum> computed) {
-        CompletableFuture<Result> result = get(checkId);
-        computed.whenComplete((checksum, failure) -> {
-            if (failure == null) {
-                result.complete(new Result(index, checksum));
-            } else {
-                result.completeExceptionally(failure);
-            }
-        });
+    /** Returns the result of a check, or null unless the replica has applied it recently. */
+    public synchronized @Nullable CompletableFuture<Result> find(long checkId) {
+        return byId.get(checkId);
+    }
+
+    /** Records a check whose entry the replica is applying. Never blocks. */
+    synchronized void track(long checkId, CompletableFuture<Result> computed) {
+        byId.put(checkId, computed);
+        if (byId.size() > MAX_RESULTS) {
+            byId.remove(byId.keySet().iterator().next());
+        }
+        computed.thenAccept(listener);
     }
 }

@@ -11,6 +11,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
@@ -21,12 +22,18 @@ import java.util.function.Consumer;
  * Replicated state never depends on a result. Thread-safe.
  */
 public final class ChecksumWorker implements AutoCloseable {
-    private static final int MAX_CONCURRENT = 2;
+    /** Leaves room for an operator's checks beside the background checks of several stores. */
+    static final int MAX_CONCURRENT = 8;
+
+    /** The average rate of the background checks, as in CockroachDB. */
+    private static final long BYTES_PER_SECOND = 8 << 20;
 
     private final ChecksumFunction function;
     private final Executor threads;
     private final Consumer<Throwable> onFatal;
     private final Semaphore permits = new Semaphore(MAX_CONCURRENT);
+    private final TaskScheduler scheduler;
+    private final AtomicLong pauseEndNanos;
     private volatile boolean closed;
 
     /** See {@link io.flaredb.storage.engine.ReplicaStorage#checksum}. */
@@ -58,6 +65,8 @@ public final class ChecksumWorker implements AutoCloseable {
     ChecksumWorker(
             TaskScheduler scheduler, ChecksumFunction function, Consumer<Throwable> onFatal) {
         this.function = function;
+        this.scheduler = scheduler;
+        this.pauseEndNanos = new AtomicLong(scheduler.nanoTime());
         this.threads = scheduler.platformThreads("region-checksum");
         this.onFatal = onFatal;
     }
@@ -81,6 +90,9 @@ public final class ChecksumWorker implements AutoCloseable {
         CompletableFuture<RegionChecksum> result = new CompletableFuture<>();
         tryCompute(region, range)
                 .whenComplete((checksum, failure) -> {
+                    if (failure == null) {
+                        pauseAfter(checksum.sizeBytes());
+                    }
                     permits.release(); // before the result becomes visible
                     if (failure == null) {
                         result.complete(checksum);
@@ -95,6 +107,20 @@ public final class ChecksumWorker implements AutoCloseable {
                     }
                 });
         return result;
+    }
+
+    private void pauseAfter(long bytes) {
+        long endNanos = scheduler.nanoTime() + (long) (1e9 * bytes / BYTES_PER_SECOND);
+        pauseEndNanos.updateAndGet(current -> endNanos - current > 0 ? endNanos : current);
+    }
+
+    /**
+     * Returns whether a background check may start. A computation runs at full speed, so that its
+     * storage snapshot is short-lived, and a pause in proportion to its size follows.
+     */
+    public boolean isBelowRateLimit() {
+        return permits.availablePermits() == MAX_CONCURRENT
+                && scheduler.nanoTime() - pauseEndNanos.get() >= 0;
     }
 
     private CompletableFuture<RegionChecksum> tryCompute(RegionId region, KeyRange range) {

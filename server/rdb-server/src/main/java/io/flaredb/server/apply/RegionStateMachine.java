@@ -17,6 +17,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.snapshot.RegionChecksum;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -248,14 +249,19 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
          */
         @Override
         public void computeHash(long checkId, long index) {
-            results.track(
-                    checkId,
-                    index,
+            KeyRange range = range();
+            long generation = engine.replicas().generation(kv.region());
+            CompletableFuture<RegionChecksum> computed =
                     Long.compareUnsigned(index, lastIndexAtStart) > 0
-                            ? worker.start(kv.region(), range())
+                            ? worker.start(kv.region(), range)
                             : CompletableFuture.failedFuture(
                                     new ConsistencyCheckException(
-                                            "the replica was started after the check")));
+                                            "the replica was started after the check"));
+            results.track(
+                    checkId,
+                    computed.thenApply(checksum ->
+                            new ChecksumResults.Result(
+                                    checkId, index, range, generation, checksum)));
         }
     }
 }

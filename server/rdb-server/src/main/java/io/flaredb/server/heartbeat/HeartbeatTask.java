@@ -7,6 +7,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.ProcessStats;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
@@ -59,6 +60,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -108,6 +110,7 @@ public final class HeartbeatTask implements Runnable {
     private final MembershipVerifier verifier;
     private final RegionRecoverer recoverer;
     private final BanDetector banDetector;
+    private final Supplier<List<Inconsistency>> inconsistencies;
     private final TrafficMeter traffic;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
@@ -166,6 +169,7 @@ public final class HeartbeatTask implements Runnable {
             BooleanSupplier isStalled,
             RegionRecoverer recoverer,
             BanDetector banDetector,
+            Supplier<List<Inconsistency>> inconsistencies,
             TrafficMeter traffic,
             Duration sessionTtl,
             ServerEnvironment environment,
@@ -196,6 +200,7 @@ public final class HeartbeatTask implements Runnable {
         this.tls = TlsFiles.sourceOf(environment.channelCredentials());
         this.recoverer = recoverer;
         this.banDetector = banDetector;
+        this.inconsistencies = inconsistencies;
         this.traffic = traffic;
         this.fullDiskHandler =
                 new FullDiskHandler(
@@ -342,6 +347,7 @@ public final class HeartbeatTask implements Runnable {
                                 reported.setCapacityBytes(stats.diskBytes())
                                         .setAvailableBytes(stats.freeDiskBytes())
                                         .setImpairment(condition.diagnosis().impairment())
+                                        .addAllInconsistencies(inconsistencies.get())
                                         .setUsedBytes(stats.sstBytes())
                                         .putAllServiceUrls(services.ownUrls())
                                         .setRegionCount(regions.all().size())

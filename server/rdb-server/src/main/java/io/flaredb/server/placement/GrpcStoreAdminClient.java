@@ -5,12 +5,15 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.CreateReplicaRequest;
 import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionBlockingStub;
 import io.flaredb.proto.region.FlareStoreGrpc;
 import io.flaredb.proto.region.FlushReplicaRequest;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
@@ -158,6 +161,31 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                 .setVersion(attempt.version())
                 .setConfVersion(attempt.confVersion());
         return start(storeId, stub -> stub.releaseMergeSource(request.build()).getReleased());
+    }
+
+    @Override
+    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
+        var request = ComputeHashRequest.newBuilder();
+        request.getContextBuilder()
+                .setClusterId(clusterId)
+                .setRegionId(region.getId())
+                .setRegionEpoch(region.getEpoch());
+        return start(leaderStoreId, stub -> stub.computeHash(request.build()));
+    }
+
+    @Override
+    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
+        var request = GetHashRequest.newBuilder().setPeer(peer).setCheckId(checkId);
+        request.getContextBuilder().setClusterId(clusterId).setRegionId(region.value());
+        return start(
+                peer.getStoreId(),
+                stub -> {
+                    GetHashResponse response = stub.getHash(request.build());
+                    if (response.hasRegionError()) {
+                        throw new ChangeRejectedException("the store does not have the peer", null);
+                    }
+                    return response.getChecksum();
+                });
     }
 
     @Override

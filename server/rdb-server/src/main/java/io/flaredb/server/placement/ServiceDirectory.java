@@ -1,6 +1,7 @@
 package io.flaredb.server.placement;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.time.TaskScheduler;
@@ -8,6 +9,8 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
@@ -126,5 +129,19 @@ public final class ServiceDirectory {
                                 each.getStore().getAddress(),
                                 each.getStats().getServiceUrlsOrThrow(service)))
                 .toList();
+    }
+
+    /**
+     * Returns the unresolved findings of consistency checks as of the last heartbeat or refresh, by
+     * store ID. Stores without any are absent.
+     */
+    public SortedMap<Long, List<Inconsistency>> inconsistencies() {
+        SortedMap<Long, List<Inconsistency>> byStore = new TreeMap<>();
+        for (StoreStatus each : stores) {
+            if (each.getStats().getInconsistenciesCount() > 0) {
+                byStore.put(each.getStore().getId(), each.getStats().getInconsistenciesList());
+            }
+        }
+        return byStore;
     }
 }

@@ -15,6 +15,7 @@ import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.InstallGate;
 import io.flaredb.server.apply.RegionStateMachine;
@@ -37,6 +38,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -73,6 +75,9 @@ public final class PeerRegistry {
     private final Runnable reportChanges;
     private volatile CompletableFuture<Boolean> startup = CompletableFuture.completedFuture(true);
     private volatile @Nullable Consumer<List<RegionPeer>> listener; // null unless running
+
+    private volatile BiConsumer<RegionPeer, ChecksumResults.Result> onChecksum =
+            (peer, result) -> {};
 
     /** Makes a split atomic for overlap checks. */
     private final Object splitLock = new Object();
@@ -179,6 +184,15 @@ public final class PeerRegistry {
     /** Returns the clock on which the region time of all replicas is based. */
     public ElapsedClock elapsedClock() {
         return elapsed;
+    }
+
+    public ChecksumWorker checksumWorker() {
+        return checksumWorker;
+    }
+
+    /** Sets the receiver of the checksums that the replicas compute. It must not block. */
+    public void observeChecksums(BiConsumer<RegionPeer, ChecksumResults.Result> observer) {
+        onChecksum = observer;
     }
 
     /** Returns all replicas. */
@@ -367,6 +381,7 @@ public final class PeerRegistry {
                         installGate,
                         new LocalNeighbors(peer),
                         loop::signal);
+        peer.checksums().setListener(result -> onChecksum.accept(peer, result));
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);

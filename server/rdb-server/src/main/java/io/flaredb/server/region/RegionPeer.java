@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
@@ -207,9 +208,27 @@ public final class RegionPeer {
         return self;
     }
 
-    /** Returns the results of this replica's recent consistency checks. */
-    public ChecksumResults checksums() {
+    ChecksumResults checksums() {
         return checksums;
+    }
+
+    /**
+     * Returns this replica's result of a committed consistency check. It waits while the replica
+     * catches up, and fails with a {@link ConsistencyCheckException} if there will be no result.
+     */
+    public CompletableFuture<ChecksumResults.Result> checksum(long checkId) {
+        CompletableFuture<ChecksumResults.Result> applied = checksums.find(checkId);
+        if (applied != null) {
+            return applied;
+        }
+        return group().catchUp()
+                .handle((index, failure) -> failure == null
+                        ? "the replica has skipped the check, for example with a snapshot; retry the check"
+                        : "the replica has no leader, or is receiving a snapshot")
+                .thenCompose(reason -> {
+                    CompletableFuture<ChecksumResults.Result> result = checksums.find(checkId);
+                    return result != null ? result : CompletableFuture.failedFuture(new ConsistencyCheckException(reason));
+                });
     }
 
     /** Returns this replica's view of its Raft group. */

@@ -11,14 +11,17 @@ import io.flaredb.server.control.Procedure;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.raftlog.HardState;
+import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -48,6 +51,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
     private final long storeId;
     private final PeerRegistry regions;
     private final Consumer<Throwable> onFatal;
+    private volatile boolean closed;
 
     // Confined to the loop.
     private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
@@ -435,6 +439,59 @@ public final class ReplicaLifecycle implements AutoCloseable {
                 });
     }
 
+    /**
+     * Stops a damaged replica, and restarts it without its data, so that it fetches a snapshot. It
+     * keeps its peer ID, votes and log, so the membership does not change and no acknowledged entry
+     * is lost.
+     *
+     * @param sources the peers to ask first
+     * @throws ChangeRejectedException during a merge, which reads the data of both regions
+     */
+    public CompletableFuture<?> rebuild(RegionPeer damaged, List<Peer> sources) {
+        return enqueue(
+                damaged.id().value(),
+                () ->
+                        regions.find(damaged.id()) == damaged
+                                ? new Plan(null, () -> discardData(damaged, sources))
+                                : Plan.NOTHING);
+    }
+
+    private RegionPeer discardData(RegionPeer damaged, List<Peer> sources) {
+        checkNotMerging(damaged);
+        stopAndRun(
+                damaged,
+                () -> {
+                    checkNotMerging(damaged); // it has applied more entries while it stopped
+                    quarantine(damaged);
+                    engine.replicas().requireSnapshot(damaged.id());
+                });
+        RegionPeer empty = copyOf(damaged);
+        empty.metadata().preferSnapshotsFrom(sources);
+        return empty;
+    }
+
+    private static void checkNotMerging(RegionPeer replica) {
+        if (replica.mergePhase() != MergePhase.NONE) {
+            throw new ChangeRejectedException("the replica is in a merge", null);
+        }
+    }
+
+    private void quarantine(RegionPeer damaged) {
+        try {
+            Path copy = engine.replicas().quarantine(damaged.id(), damaged.range(), () -> closed);
+            log.warn(
+                    "region {}: saved the differing data in {}; delete it after the analysis",
+                    damaged.id(),
+                    copy);
+        } catch (StorageException | CancellationException e) {
+            log.warn("region {}: cannot save the differing data: {}", damaged.id(), e.toString());
+        }
+    }
+
+    private RegionPeer copyOf(RegionPeer stopped) {
+        return regions.newPeer(stopped.metadata().toStored(stopped.descriptor()), stopped.self());
+    }
+
     /** Validates a replica before it is stored. An invalid one would prevent every restart. */
     private void validate(RegionPeer created) {
         created.metadata().peers(); // rejects IDs that are 0
@@ -519,9 +576,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             }
             edit.run();
         } catch (RuntimeException e) {
-            regions.start(
-                    regions.newPeer(
-                            replica.metadata().toStored(replica.descriptor()), replica.self()));
+            regions.start(copyOf(replica));
             throw e;
         }
     }
@@ -529,6 +584,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
     /** Waits for the disk work in flight. Call it after the loop has closed. */
     @Override
     public void close() {
+        closed = true;
         disk.close();
     }
 }

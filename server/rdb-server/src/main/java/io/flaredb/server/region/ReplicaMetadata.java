@@ -1,6 +1,7 @@
 package io.flaredb.server.region;
 
 import io.flaredb.proto.epoch.RegionEpochs;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.server.apply.RegionStateMachine;
@@ -28,6 +29,7 @@ public final class ReplicaMetadata implements RegionStateMachine.DescriptorHolde
     private final AtomicLong assumedConfVersion = new AtomicLong(-1);
     private volatile ReplicaView view;
     private volatile Region pdDescriptor = Region.getDefaultInstance();
+    private volatile List<Peer> preferredSources = List.of();
     private MergePhase publishedPhase = MergePhase.NONE; // confined to the apply thread
 
     ReplicaMetadata(
@@ -81,11 +83,16 @@ public final class ReplicaMetadata implements RegionStateMachine.DescriptorHolde
     /** Includes the peers in PD's newer descriptor, because all former members may be gone. */
     @Override
     public List<RaftPeer> peers() {
-        return Stream.of(current(), pdDescriptor)
-                .flatMap(each -> each.getPeersList().stream())
+        return Stream.of(preferredSources, current().getPeersList(), pdDescriptor.getPeersList())
+                .flatMap(List::stream)
                 .distinct()
                 .map(RegionDescriptors::raftPeer)
                 .toList();
+    }
+
+    /** Puts some members first in {@link #peers}. */
+    void preferSnapshotsFrom(List<Peer> members) {
+        preferredSources = members;
     }
 
     /** Records a newer descriptor that came from PD instead of the log. */

@@ -287,7 +287,7 @@ public final class RegionService extends FlareRegionImplBase {
                 deadline == null
                         ? TimeUnit.MINUTES.toNanos(DEFAULT_CHECK_TIMEOUT_MINUTES)
                         : deadline.timeRemaining(TimeUnit.NANOSECONDS);
-        CompletableFuture<ChecksumResults.Result> result = region.checksums().get(checkId);
+        CompletableFuture<ChecksumResults.Result> result = region.checksum(checkId);
         try {
             for (; ; nanos -= CANCEL_POLL_NANOS) {
                 try {

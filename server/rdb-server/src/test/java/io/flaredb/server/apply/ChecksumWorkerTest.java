@@ -12,11 +12,12 @@ import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** Tests the concurrency limit, cancellation and failure of checksum computations. */
 class ChecksumWorkerTest {
-    private static final RegionChecksum CHECKSUM = new RegionChecksum(7, 1, 2);
+    private static final RegionChecksum CHECKSUM = new RegionChecksum(7, 1, 2, 1L << 40);
 
     private final List<CompletableFuture<RegionChecksum>> inFlight = new ArrayList<>();
     private final List<BooleanSupplier> cancelled = new ArrayList<>();
@@ -37,25 +38,36 @@ class ChecksumWorkerTest {
     }
 
     @Test
-    void rejectsThirdConcurrentCheck() {
-        CompletableFuture<RegionChecksum> first = start();
-        CompletableFuture<RegionChecksum> second = start();
+    void rejectsChecksAboveTheConcurrencyLimit() {
+        List<CompletableFuture<RegionChecksum>> running =
+                Stream.generate(this::start).limit(ChecksumWorker.MAX_CONCURRENT).toList();
 
         assertThat(start().exceptionNow())
                 .isInstanceOf(ConsistencyCheckException.class)
-                .hasMessage("the store is already running 2 consistency checks; retry later");
-        assertThat(inFlight).hasSize(2);
+                .hasMessage("the store is already running 8 consistency checks; retry later");
 
         inFlight.getFirst().complete(CHECKSUM);
-        assertThat(first.join()).isEqualTo(CHECKSUM);
-        assertThat(second).isNotDone();
+        assertThat(running.getFirst().join()).isEqualTo(CHECKSUM);
+        assertThat(running.getLast()).isNotDone();
         assertThat(start()).isNotDone();
-        assertThat(inFlight).hasSize(3);
+    }
+
+    @Test
+    void holdsBackgroundChecksDuringAComputationAndAfterALargeOne() {
+        assertThat(worker.isBelowRateLimit()).isTrue();
+        assertThat(start()).isNotDone();
+        assertThat(worker.isBelowRateLimit()).isFalse();
+        inFlight.getLast().complete(new RegionChecksum(7, 0, 0, 0));
+        assertThat(worker.isBelowRateLimit()).isTrue();
+
+        assertThat(start()).isNotDone();
+        inFlight.getLast().complete(CHECKSUM); // a terabyte
+        assertThat(worker.isBelowRateLimit()).isFalse();
     }
 
     @Test
     void releasesPermitAfterFailure() {
-        for (int i = 0; i < 3; i++) {
+        for (int i = 0; i <= ChecksumWorker.MAX_CONCURRENT; i++) {
             CompletableFuture<RegionChecksum> failing = start();
             inFlight.getLast().completeExceptionally(new IllegalStateException("no"));
             assertThat(failing.exceptionNow()).isInstanceOf(IllegalStateException.class);
@@ -100,7 +112,7 @@ class ChecksumWorkerTest {
                             throw new InternalError("unable to create native thread");
                         },
                         fatal::add);
-        for (int i = 0; i < 3; i++) {
+        for (int i = 0; i <= ChecksumWorker.MAX_CONCURRENT; i++) {
             assertThat(noThreads.start(new RegionId(1), KeyRange.ALL).exceptionNow())
                     .isInstanceOf(ConsistencyCheckException.class)
                     .hasMessageContaining("unable to create native thread");

@@ -27,6 +27,7 @@ import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -121,11 +122,11 @@ class RegionStateMachineTest {
 
         assertThat(run(new RaftCommand.ComputeHash(newest)))
                 .containsExactly(new ApplyResult.Done());
-        assertThatThrownBy(checks.get(newest)::join)
+        assertThatThrownBy(Objects.requireNonNull(checks.find(newest))::join)
                 .hasCause(new ConsistencyCheckException("the replica was started after the check"));
 
         run(new RaftCommand.ComputeHash(newest + 1));
-        assertThat(checks.get(newest + 1).join().index()).isEqualTo(newest + 1);
+        assertThat(Objects.requireNonNull(checks.find(newest + 1)).join().index()).isEqualTo(newest + 1);
     }
 
     private List<ApplyResult> run(RaftCommand... entries) {

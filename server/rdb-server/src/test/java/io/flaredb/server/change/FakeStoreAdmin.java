@@ -61,6 +61,16 @@ final class FakeStoreAdmin implements StoreAdminClient {
     }
 
     @Override
+    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
+        return CompletableFuture.completedFuture(null);
+    }
+
+    @Override
+    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
+        return CompletableFuture.completedFuture(0L);
+    }
+
+    @Override
     public boolean hasResponded(Throwable failure) {
         return true;
     }

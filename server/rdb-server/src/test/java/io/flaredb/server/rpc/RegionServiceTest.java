@@ -46,25 +46,20 @@ class RegionServiceTest {
     }
 
     @Test
-    void waitsForChecksumUntilCallDeadline() throws Exception {
+    void doesNotWaitForACheckThatTheReplicaHasSkipped() throws Exception {
         RecordingObserver observer = new RecordingObserver();
         try (GrpcStoreFixture store =
-                        new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {});
-                ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
+                        new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {})) {
             RegionService service = store.node().newRegionService();
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
-            Context.current()
-                    .withDeadlineAfter(100, TimeUnit.MILLISECONDS, timer)
-                    .run(() -> service.getHash(neverStarted, observer));
+            service.getHash(neverStarted, observer);
 
             Status status = observer.status.get(30, TimeUnit.SECONDS);
 
             assertThat(status.getCode()).isEqualTo(Status.Code.UNAVAILABLE);
             assertThat(status.getDescription())
-                    .isEqualTo(
-                            "consistency check timed out: the replica has not applied"
-                                    + " the check entry or has not finished its checksum");
+                    .startsWith("the replica has skipped the check");
         }
     }
 

@@ -39,7 +39,11 @@ record Convergence(SimulatedCluster cluster) {
             if (!store.isUp()) {
                 pending.add(store.process().host() + " is down");
             }
-            store.procedures()
+            if (!store.node().inconsistencies().isEmpty()) {
+                pending.add(store.process().host() + " has " + store.node().inconsistencies());
+            }
+            store.procedures().stream()
+                    .filter(each -> !each.procedure().toString().equals("ReplicaComparison"))
                     .forEach(each ->
                             pending.add(
                                     "%s runs %s of region %s in state %s"
@@ -48,6 +52,9 @@ record Convergence(SimulatedCluster cluster) {
                                                     each.procedure(),
                                                     each.region(),
                                                     each.state())));
+        }
+        if (cluster.damage.isPending()) {
+            pending.add("a replica is damaged");
         }
         // The routes never have a gap or an overlap.
         for (RegionRoute route : cluster.pd.state().regions().values()) {

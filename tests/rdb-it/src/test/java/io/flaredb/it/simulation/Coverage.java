@@ -54,6 +54,7 @@ final class Coverage {
                     "entry committed before the leader stores it",
                     "snapshot recovers a replica",
                     "scheduler merge MERGE",
+                    "replica rebuilt",
                     "fault CRASH",
                     "fault CRASH_AT_FAIL_POINT",
                     "fault PD_FAILOVER",

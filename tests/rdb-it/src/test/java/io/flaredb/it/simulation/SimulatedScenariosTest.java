@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
@@ -85,6 +87,34 @@ class SimulatedScenariosTest extends SimulatedScenario {
 
                     assertThat(split).isCompletedExceptionally();
                     protect("a");
+                });
+    }
+
+    @Test
+    void schedulersDoNotCopyAReplicaThatMayBeTheDamagedOne() {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore third =
+                            cluster.replicas().stream()
+                                    .filter(each -> each != leader)
+                                    .map(cluster::storeOf)
+                                    .findFirst()
+                                    .orElseThrow();
+                    third.crash(Long.MAX_VALUE / 2);
+                    cluster.damage.inject(leader);
+                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
+
+                    cluster.world.run(600 * SECOND);
+                    assertThat(count("replicas have no majority")).isPositive();
+                    assertThat(count("PeerAddition FINISHED") + count("replica rebuilt")).isZero();
+
+                    third.restart();
+                    SimulationRun.awaitConvergence(cluster, List.of());
+                    assertThat(cluster.stores)
+                            .allMatch(store -> store.node().engine().get(Bytes.utf8("!")) == null);
                 });
     }
 

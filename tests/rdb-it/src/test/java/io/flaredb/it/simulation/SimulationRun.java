@@ -155,6 +155,7 @@ final class SimulationRun {
         for (int stalledSeconds = 0; stalledSeconds < RECOVERY_SECONDS; ) {
             long before = progressOf(workloads);
             world.run(SECOND);
+            cluster.damage.resolveTie();
             stalledSeconds = progressOf(workloads) > before ? 0 : stalledSeconds + 1;
             if (world.violation() != null) {
                 return;

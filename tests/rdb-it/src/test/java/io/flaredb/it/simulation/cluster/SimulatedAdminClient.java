@@ -4,13 +4,16 @@ import com.google.common.base.Throwables;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.MergeSource;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -72,6 +75,39 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
     public CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt) {
         return call(
                 "releaseMergeSource", storeId, node -> node.rangeChanges().releaseSource(attempt));
+    }
+
+    @Override
+    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
+        RegionContext context =
+                RegionContext.newBuilder()
+                        .setRegionId(region.getId())
+                        .setRegionEpoch(region.getEpoch())
+                        .build();
+        RaftCommand check = new RaftCommand.ComputeHash(process.random().nextLong());
+        return call(
+                "startCheck", leaderStoreId, node -> node.router().leader(context).propose(check));
+    }
+
+    @Override
+    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
+        return call(
+                "checksum",
+                peer.getStoreId(),
+                node -> {
+                    RegionPeer replica = node.router().find(region.value());
+                    if (replica == null || !replica.self().equals(peer)) {
+                        throw new ChangeRejectedException("the store does not have the peer", null);
+                    }
+                    return replica.checksum(checkId)
+                            .handle((result, failure) -> {
+                                if (failure != null) {
+                                    throw new ChangeRejectedException(
+                                            "the peer has no checksum", null);
+                                }
+                                return result.checksum().checksum();
+                            });
+                });
     }
 
     @Override

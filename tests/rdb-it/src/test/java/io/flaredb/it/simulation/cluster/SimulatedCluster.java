@@ -32,6 +32,8 @@ public final class SimulatedCluster implements AutoCloseable {
     public final SimulatedPd pd;
     public final List<SimulatedStore> stores = new ArrayList<>();
 
+    public final SilentDamage damage = new SilentDamage(this);
+    final Duration checkPeriod;
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
@@ -56,6 +58,7 @@ public final class SimulatedCluster implements AutoCloseable {
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.watchLimits = chooseWatchLimits(world);
+        this.checkPeriod = Duration.ofMillis(world.limit(1_000, 3_000, 30_000));
         this.decisions = new DecisionChecker(world);
         this.network = new SimulatedNetwork(world);
         world.trace("raft", settings.toString());

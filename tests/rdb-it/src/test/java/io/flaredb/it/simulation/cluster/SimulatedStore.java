@@ -64,6 +64,7 @@ public final class SimulatedStore {
                                 new StorageOptions(
                                         1 << 20, world.limit(2 << 10, 8 << 10, 1 << 20), 8 << 20))
                         .withWatchLimits(cluster.watchLimits)
+                        .withConsistencyCheckPeriod(cluster.checkPeriod)
                         .withLeaseReads(cluster.raft.settings().leaseReads())
                         .withAttachmentIndexBytes((int) world.limit(1, 1_000, 1 << 20))
                         .withInitialRegions(cluster.initialRegions);
@@ -118,6 +119,9 @@ public final class SimulatedStore {
         process.trace(
                 "region " + transition.region() + " " + name + describe(transition.failure()));
         checkVotersInMerges();
+        if (name.equals("ReplicaComparison FINISHED")) {
+            process.after(0, this::observeFindings);
+        }
         if (transition.state() instanceof Procedure.End) {
             procedures.remove(transition.procedure());
             world.checkExpected(transition.failure());
@@ -126,6 +130,16 @@ public final class SimulatedStore {
             procedures.put(transition.procedure(), transition);
         }
         cluster.onTransition.accept(this, transition);
+    }
+
+    private void observeFindings() {
+        node.inconsistencies()
+                .forEach(each ->
+                        world.reached(
+                                each.getRebuilding()
+                                        ? "replica rebuilt"
+                                        : "replicas have no majority"));
+        cluster.damage.checkNoFalseAlarm(this);
     }
 
     /**

@@ -28,6 +28,8 @@ enum Fault {
     LAGGING_REPLICA,
     /** The store holds all steps of one kind. */
     SLOW_STEP,
+    /** A replica's data changes without its log. The consistency checks must repair it. */
+    SILENT_DAMAGE,
     /** The store flushes its data, which changes what a crash loses. */
     FLUSH;
 

@@ -115,6 +115,10 @@ final class FaultInjector {
             }
             case LAGGING_REPLICA -> hold(store, HeldSteps.APPLY, ended);
             case SLOW_STEP -> hold(store, stepKinds.get(), ended);
+            case SILENT_DAMAGE -> {
+                store.process().execute(() -> cluster.damage.inject(replica));
+                ended.complete(true);
+            }
             case FLUSH -> {
                 store.process().execute(() -> store.node().engine().replicas().flush());
                 ended.complete(true);

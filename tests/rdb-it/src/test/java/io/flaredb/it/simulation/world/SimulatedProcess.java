@@ -160,6 +160,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public Executor platformThreads(String name) {
-        return steps(name);
+        // The apply thread blocks until a checksum's thread has started.
+        return name.equals("region-checksum") ? Runnable::run : steps(name);
     }
 }

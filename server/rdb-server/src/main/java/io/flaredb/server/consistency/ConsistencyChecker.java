@@ -1,0 +1,282 @@
+package io.flaredb.server.consistency;
+
+import com.google.common.collect.Comparators;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.pd.Inconsistency;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.apply.ChecksumResults;
+import io.flaredb.server.change.StoreAdminClient;
+import io.flaredb.server.consistency.ReplicaComparison.Outcome;
+import io.flaredb.server.consistency.ReplicaComparison.Verdict;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.ReplicaLifecycle;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
+import io.micrometer.core.instrument.Counter;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.EnumMap;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Requests consistency checks for this store's replicas, and acts on the result of every check,
+ * including an operator's. The models are CockroachDB's consistency queue and etcd's corruption
+ * check.
+ *
+ * <p>A replica is due until a majority has confirmed its checksum, and again after one period. Any
+ * check confirms all replicas, so a region has about one check per period. A restart forgets the
+ * confirmations, because the disk may have changed meanwhile. Control loop only, unless noted.
+ */
+public final class ConsistencyChecker {
+    private static final Logger log = LoggerFactory.getLogger(ConsistencyChecker.class);
+
+    private static final Duration REQUEST_INTERVAL = Duration.ofMillis(500);
+
+    /** The minimum time between two requests for one region, unless the period is shorter. */
+    private static final Duration RETRY_INTERVAL = Duration.ofSeconds(10);
+
+    /** A replica whose check exceeds this limit is not confirmed, so it stays due. */
+    private static final int MAX_COMPARISONS = 64;
+
+    /** The placement driver's limit. */
+    private static final int MAX_REPORTED_FINDINGS = 64;
+
+    private static final int MAX_NAMED_STORES = 5;
+
+    private final ControlLoop loop;
+    private final StorageEngine engine;
+    private final PeerRegistry regions;
+    private final ReplicaLifecycle lifecycle;
+    private final StoreAdminClient otherStores;
+    private final Duration period;
+    private final Duration retryInterval;
+    private final Runnable triggerHeartbeat;
+    private final Map<Verdict, Counter> verdicts = new EnumMap<>(Verdict.class);
+    private final VerifiedRanges verified = new VerifiedRanges();
+    private final Map<RegionId, Finding> findings = new HashMap<>();
+    private final Map<RegionId, Long> attemptNanos = new HashMap<>(); // within the retry interval
+    private int comparisons;
+    private volatile List<Inconsistency> published = List.of();
+
+    /** A difference at a log index. Only a later check can resolve it. */
+    private record Finding(long index, Inconsistency report) {}
+
+    /** Creates a checker. It calls {@code triggerHeartbeat} when its findings have changed. */
+    public ConsistencyChecker(
+            ControlLoop loop,
+            StorageEngine engine,
+            PeerRegistry regions,
+            ReplicaLifecycle lifecycle,
+            StoreAdminClient otherStores,
+            Duration period,
+            MetricGroup metrics,
+            Runnable triggerHeartbeat) {
+        this.loop = loop;
+        this.engine = engine;
+        this.regions = regions;
+        this.lifecycle = lifecycle;
+        this.otherStores = otherStores;
+        this.period = period;
+        this.retryInterval = Comparators.min(period, RETRY_INTERVAL);
+        this.triggerHeartbeat = triggerHeartbeat;
+        for (Verdict verdict : Verdict.values()) {
+            verdicts.put(
+                    verdict,
+                    metrics.counter(
+                            "flaredb.consistency.checks",
+                            "Comparisons of this store's replicas with their peers",
+                            "result",
+                            verdict.name().toLowerCase(Locale.ROOT)));
+        }
+    }
+
+    /**
+     * Starts the checks. Call it from any thread, before the replicas start.
+     *
+     * @param previous the findings that the store's previous process has reported
+     */
+    public void start(List<Inconsistency> previous) {
+        previous.forEach(
+                each -> findings.put(new RegionId(each.getRegionId()), new Finding(0, each)));
+        published = previous;
+        boolean isNew =
+                engine.regions().keySet().stream()
+                        .allMatch(id -> engine.replicas().log(id).lastIndex() == 0);
+        if (isNew) {
+            verified.add(KeyRange.ALL, loop.scheduler().nanoTime());
+        }
+        regions.observeChecksums((replica, result) -> loop.execute(() -> compare(replica, result)));
+        loop.schedule(REQUEST_INTERVAL, this::checkNextReplica);
+    }
+
+    /** Returns the unresolved findings, first those that need the operator. Thread-safe. */
+    public List<Inconsistency> findings() {
+        return published;
+    }
+
+    private void checkNextReplica() {
+        Futures.started(this::requestDueCheck)
+                .exceptionally(failure -> {
+                    log.debug("a consistency check did not start and will be retried", failure);
+                    return REQUEST_INTERVAL;
+                })
+                .thenAccept(delay -> loop.schedule(delay, this::checkNextReplica));
+    }
+
+    /** Requests at most one check. Completes with the time until the next call. */
+    private CompletableFuture<Duration> requestDueCheck() {
+        regions.checkRunning();
+        long nowNanos = loop.scheduler().nanoTime();
+        verified.expire(nowNanos - period.toNanos());
+        attemptNanos.values().removeIf(nanos -> nowNanos - nanos >= retryInterval.toNanos());
+        if (findings.keySet().removeIf(id -> !engine.regions().containsKey(id))) {
+            publish();
+        }
+        List<RegionPeer> due = regions.all().stream().filter(this::isDue).toList();
+        if (due.isEmpty()) {
+            return CompletableFuture.completedFuture(retryInterval);
+        }
+        List<RegionPeer> ready = due.stream().filter(this::isReady).toList();
+        if (ready.isEmpty() || !regions.checksumWorker().isBelowRateLimit()) {
+            return CompletableFuture.completedFuture(REQUEST_INTERVAL);
+        }
+        // A fixed order would let regions whose checks fail starve the others.
+        RegionPeer replica = ready.get(loop.scheduler().random().nextInt(ready.size()));
+        attemptNanos.put(replica.id(), nowNanos);
+        return request(replica).thenApply(done -> REQUEST_INTERVAL);
+    }
+
+    private boolean isDue(RegionPeer replica) {
+        return findings.containsKey(replica.id())
+                || (replica.descriptor().getPeersCount() > 1 && !verified.covers(replica.range()));
+    }
+
+    private boolean isReady(RegionPeer replica) {
+        return replica.state().leader() != null && !attemptNanos.containsKey(replica.id());
+    }
+
+    /**
+     * The rate limit counts the checksums that this store computes. A lagging replica would
+     * therefore exceed it on the other stores, so the replica must first pass a ReadIndex request.
+     */
+    private CompletableFuture<?> request(RegionPeer replica) {
+        RaftPeer leader = replica.state().leader();
+        long checkId = loop.scheduler().random().nextLong();
+        return replica.group()
+                .readIndex(RaftGroup.Consistency.READ_INDEX)
+                .thenComposeAsync(
+                        index ->
+                                leader == null || replica.isLeader()
+                                        ? replica.propose(new RaftCommand.ComputeHash(checkId))
+                                                .thenApply(done -> true)
+                                        : otherStores
+                                                .startCheck(replica.descriptor(), leader.storeId())
+                                                .thenApply(done -> true),
+                        loop);
+    }
+
+    private void compare(RegionPeer replica, ChecksumResults.Result own) {
+        if (comparisons >= MAX_COMPARISONS) {
+            verified.remove(own.range());
+            return;
+        }
+        comparisons++;
+        attemptNanos.put(replica.id(), loop.scheduler().nanoTime());
+        new ReplicaComparison(loop, otherStores, replica, own)
+                .start()
+                .whenComplete((outcome, failure) -> comparisons--)
+                .thenAccept(outcome -> onCompared(replica, own, outcome));
+    }
+
+    private void onCompared(RegionPeer replica, ChecksumResults.Result own, Outcome outcome) {
+        Objects.requireNonNull(verdicts.get(outcome.verdict())).increment();
+        Finding known = findings.get(replica.id());
+        if (known != null && known.index() > own.index()) {
+            return;
+        }
+        if (outcome.verdict() == Verdict.CONSISTENT) {
+            verified.add(own.range(), loop.scheduler().nanoTime());
+            if (findings.remove(replica.id()) != null) {
+                log.info("region {}: the replica agrees with the majority again", replica.id());
+                publish();
+            }
+        } else if (outcome.verdict() != Verdict.INCOMPLETE) {
+            // A split or merge may have moved the damage to another region.
+            verified.remove(own.range());
+            // A snapshot may have replaced the data that was checked.
+            if (regions.find(replica.id()) == replica
+                    && engine.replicas().generation(replica.id()) == own.generation()) {
+                onDifference(replica, own.index(), outcome);
+            }
+        }
+    }
+
+    private void onDifference(RegionPeer replica, long index, Outcome outcome) {
+        boolean isMinority = outcome.verdict() == Verdict.MINORITY;
+        String description =
+                (isMinority
+                                ? "its replica of region %s differs from the majority (%s), and is being rebuilt from it"
+                                : "its replica of region %s differs from %s, and no majority agrees; start any stopped"
+                                        + " store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
+                        .formatted(replica.id(), storesOf(outcome.differing()));
+        Inconsistency report =
+                Inconsistency.newBuilder()
+                        .setRegionId(replica.id().value())
+                        .setDescription(description)
+                        .setRebuilding(isMinority)
+                        .build();
+        Finding known = findings.put(replica.id(), new Finding(index, report));
+        if (known == null || !known.report().equals(report)) {
+            log.error("this store is inconsistent at log index {}: {}", index, description);
+            publish();
+        }
+        if (isMinority) {
+            lifecycle
+                    .rebuild(replica, outcome.differing())
+                    .whenComplete((done, failure) -> {
+                        if (failure != null) {
+                            log.warn(
+                                    "region {}: the rebuild follows the next check: {}",
+                                    replica.id(),
+                                    failure.getMessage());
+                        }
+                    });
+        }
+    }
+
+    private static String storesOf(List<Peer> peers) {
+        return peers.stream()
+                .map(Peer::getStoreId)
+                .sorted()
+                .limit(MAX_NAMED_STORES)
+                .map(Long::toUnsignedString)
+                .collect(Collectors.joining(", ", peers.size() == 1 ? "store " : "stores ", ""));
+    }
+
+    private void publish() {
+        published =
+                findings.values().stream()
+                        .map(Finding::report)
+                        .sorted(
+                                Comparator.comparing(Inconsistency::getRebuilding)
+                                        .thenComparing(Inconsistency::getRegionId))
+                        .limit(MAX_REPORTED_FINDINGS)
+                        .toList();
+        triggerHeartbeat.run();
+    }
+}
