@@ -1,13 +1,12 @@
 package io.flaredb.server.apply;
 
-import org.jspecify.annotations.Nullable;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** Retains a replica's most recent consistency check results. Thread-safe. */
 public final class ChecksumResults {

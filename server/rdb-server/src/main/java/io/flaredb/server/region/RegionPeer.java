@@ -1,6 +1,5 @@
 package io.flaredb.server.region;
 
-import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
@@ -18,6 +17,7 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.raft.group.ReadIndexBatcher;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.apply.ChecksumResults;
+import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
@@ -222,12 +222,15 @@ public final class RegionPeer {
             return applied;
         }
         return group().catchUp()
-                .handle((index, failure) -> failure == null
-                        ? "the replica has skipped the check, for example with a snapshot; retry the check"
-                        : "the replica has no leader, or is receiving a snapshot")
+                .handle((index, failure) ->
+                        failure == null
+                                ? "the replica has skipped the check, for example with a snapshot; retry the check"
+                                : "the replica has no leader, or is receiving a snapshot")
                 .thenCompose(reason -> {
                     CompletableFuture<ChecksumResults.Result> result = checksums.find(checkId);
-                    return result != null ? result : CompletableFuture.failedFuture(new ConsistencyCheckException(reason));
+                    return result != null
+                            ? result
+                            : CompletableFuture.failedFuture(new ConsistencyCheckException(reason));
                 });
     }
 

@@ -126,7 +126,8 @@ class RegionStateMachineTest {
                 .hasCause(new ConsistencyCheckException("the replica was started after the check"));
 
         run(new RaftCommand.ComputeHash(newest + 1));
-        assertThat(Objects.requireNonNull(checks.find(newest + 1)).join().index()).isEqualTo(newest + 1);
+        assertThat(Objects.requireNonNull(checks.find(newest + 1)).join().index())
+                .isEqualTo(newest + 1);
     }
 
     private List<ApplyResult> run(RaftCommand... entries) {

@@ -6,15 +6,12 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.server.admission.ReadLimits;
-import io.grpc.Context;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -49,7 +46,7 @@ class RegionServiceTest {
     void doesNotWaitForACheckThatTheReplicaHasSkipped() throws Exception {
         RecordingObserver observer = new RecordingObserver();
         try (GrpcStoreFixture store =
-                        new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {})) {
+                new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {})) {
             RegionService service = store.node().newRegionService();
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
@@ -58,8 +55,7 @@ class RegionServiceTest {
             Status status = observer.status.get(30, TimeUnit.SECONDS);
 
             assertThat(status.getCode()).isEqualTo(Status.Code.UNAVAILABLE);
-            assertThat(status.getDescription())
-                    .startsWith("the replica has skipped the check");
+            assertThat(status.getDescription()).startsWith("the replica has skipped the check");
         }
     }
 

@@ -454,7 +454,8 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     createRegions("a");
                     complete(reserveForUpdate("a", 1, -1));
                     var put = plainPut("a");
-                    for (int i = 0; i < 55; i++) {
+                    // The store delays it for 5 s, and the client may then need another attempt.
+                    for (int i = 0; i < 70; i++) {
                         var unused = reserveForUpdate("a", 1, -1);
                     }
                     assertThat(put).isCompleted();
