@@ -293,7 +293,11 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public CompletableFuture<Long> catchUp() {
-        return readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_MILLIS);
+        CompletableFuture<Long> read = readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_MILLIS);
+        // JRaft can leave a read that overlaps its shutdown pending until the timeout.
+        CompletableFuture.anyOf(read, terminated)
+                .thenRun(() -> read.completeExceptionally(statusMapper.closed()));
+        return read;
     }
 
     private CompletableFuture<Long> readIndex(Consistency consistency, long timeoutMillis) {
