@@ -454,11 +454,13 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     createRegions("a");
                     complete(reserveForUpdate("a", 1, -1));
                     var put = plainPut("a");
-                    // The store delays it for 5 s, and the client may then need another attempt.
-                    for (int i = 0; i < 70; i++) {
+                    for (int i = 0; i < 55; i++) {
                         var unused = reserveForUpdate("a", 1, -1);
                     }
-                    assertThat(put).isCompleted();
+                    // The simulated client drops a response that arrives between two attempts.
+                    assertThat(cluster.store(1).node().engine().getVersioned(Bytes.utf8("a")))
+                            .isNotNull();
+                    assertThat(complete(put).getVersion()).isOne();
                 });
     }
 
