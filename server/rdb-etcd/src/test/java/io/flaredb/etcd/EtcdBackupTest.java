@@ -341,6 +341,9 @@ class EtcdBackupTest {
         assertThat(node.all().getKvsCount()).isEqualTo(2);
         assertThatThrownBy(() -> node.etcd.kv().range(get("a").setRevision(seen).build()))
                 .hasMessageContaining("has been compacted");
+        node.write("a", "2", 0);
+        BackupInfo info = node.db.backups().create(root.resolve("recovered"));
+        assertThat(BackupFiles.verify(root.resolve("recovered"))).isEqualTo(info);
     }
 
     private static RegionInfo regionOf(Node node) {

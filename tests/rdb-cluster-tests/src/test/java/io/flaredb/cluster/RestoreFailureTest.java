@@ -13,6 +13,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.auth.Permission;
 import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.internal.backups.BackupClient;
@@ -230,6 +231,30 @@ class RestoreFailureTest {
                     .hasMessageContaining("superseded");
 
             assertThat(contents()).isEmpty();
+        }
+    }
+
+    @Test
+    @Tag("full")
+    void rolesThatDoNotFitBesideThoseOfTheClusterAreRejectedBeforeItCloses() {
+        createLargeRole("old");
+        Path other = backup.resolveSibling("other");
+        db.backups().create(other);
+        db.auth().deleteRole("old");
+        createLargeRole("new");
+
+        assertThatThrownBy(() -> db.backups().restore(other))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasMessageContaining("bytes of users and roles");
+
+        assertUntouched();
+    }
+
+    /** Creates a role that fills more than half of the access policy. */
+    private void createLargeRole(String name) {
+        db.auth().createRole(name);
+        for (int i = 0; i < 130; i++) {
+            db.auth().grant(name, Permission.READ, Bytes.wrap(new byte[4_096 - i]));
         }
     }
 

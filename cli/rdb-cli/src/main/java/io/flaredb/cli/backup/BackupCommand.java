@@ -238,9 +238,10 @@ public final class BackupCommand extends CommandGroup {
 
     @Command(
             name = "verify",
-            description = "Check every file of a backup and of its bases. Needs no cluster.",
+            description =
+                    "Check that a backup will restore: its files, its bases and their contents. Needs no cluster.",
             footer =
-                    "%nExit code 1: a file is missing, truncated or corrupt, or needs another key.")
+                    "%nExit code 1: a file is missing, truncated or corrupt, has invalid contents, or needs another key.")
     static final class Verify extends OfflineCommand {
         @Override
         BackupInfo read(BackupStorage storage, BackupProgress progress) {

@@ -33,10 +33,17 @@ public final class BackupFiles {
     }
 
     /**
-     * Verifies the checksums of all files of a backup and of its bases.
+     * Checks that a backup can be restored and then served: the checksums of its files and those of
+     * its bases, its settings, and every entry. It reads each file once, with bounded memory.
      *
-     * @throws io.flaredb.client.CorruptionException if a file is missing, truncated or corrupt, or
-     *     a base is missing or has been replaced. The message names the file or location.
+     * <p>It checks the users and roles only if {@code rdb-pd} is on the class path. A restore also
+     * has the cluster check them.
+     *
+     * @throws io.flaredb.client.CorruptionException if a file is missing, truncated or corrupt, its
+     *     contents are invalid, or a base is missing or has been replaced. The message names the
+     *     file, the key space or the location.
+     * @throws io.flaredb.client.RequestRejectedException if the backup has an etcd key space, and
+     *     {@code rdb-etcd} is not on the class path. The {@code flaredb} command has both modules.
      */
     public static BackupInfo verify(BackupStorage storage, BackupProgress progress) {
         return BackupChain.verify(storage, progress).newest().describe();

@@ -11,7 +11,7 @@ public interface BackupProgress {
 
     /** The activity that is being measured. */
     enum Stage {
-        /** Verifying files, in bytes. */
+        /** Verifying the entries, in bytes. */
         VERIFY,
         /** Reading the cluster, in keys. */
         COPY,

@@ -33,7 +33,7 @@ public interface Backups {
      * @param storage must be absent or empty
      * @throws io.flaredb.client.RequestRejectedException if the storage is not empty, or the base
      *     is in another kind of storage, is from another cluster or ends a chain of 100 backups
-     * @throws io.flaredb.client.CorruptionException if the base fails {@link BackupFiles#verify}
+     * @throws io.flaredb.client.CorruptionException if a file of the base is missing or corrupt
      * @throws io.flaredb.client.UnavailableException if a region is unavailable, or the snapshot is
      *     lost. A snapshot lasts at most 24 hours.
      * @throws io.flaredb.client.OutcomeUnknownException if the storage did not confirm the last
@@ -59,9 +59,11 @@ public interface Backups {
      * <p>The backup's users and roles replace those of the same names. The caller remains an
      * administrator.
      *
-     * @throws io.flaredb.client.CorruptionException if the backup fails {@link BackupFiles#verify}
-     * @throws io.flaredb.client.RequestRejectedException if the cluster holds data, or a later
-     *     restore has superseded this one
+     * @throws io.flaredb.client.CorruptionException if the backup fails {@link BackupFiles#verify}.
+     *     The cluster is then unchanged.
+     * @throws io.flaredb.client.RequestRejectedException if the cluster holds data or cannot add
+     *     the backup's users and roles, if {@link BackupFiles#verify} cannot check an etcd key
+     *     space, or if a later restore has superseded this one
      * @throws io.flaredb.client.OutcomeUnknownException if the restore was interrupted, or has
      *     failed after it closed the cluster, for example on a full disk; call this method again
      */

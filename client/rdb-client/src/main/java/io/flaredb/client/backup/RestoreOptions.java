@@ -1,5 +1,6 @@
 package io.flaredb.client.backup;
 
+import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.client.InvalidRequestException;
 import java.util.Objects;
 
@@ -7,8 +8,6 @@ import java.util.Objects;
 public final class RestoreOptions {
     /** Derives the new versions and timestamps from the backup and the clock. */
     public static final RestoreOptions DEFAULT = new RestoreOptions(0, BackupProgress.NONE);
-
-    private static final long ABOVE_LIMIT = 1L << 62;
 
     private final long above;
     private final BackupProgress progress;
@@ -27,10 +26,12 @@ public final class RestoreOptions {
      * @throws InvalidRequestException unless the value is below 2<sup>62</sup>
      */
     public RestoreOptions withAbove(long above) {
-        if (above < 0 || above >= ABOVE_LIMIT) {
+        if (above < 0 || above >= ClusterLimits.RESTORED_VERSION_LIMIT) {
             throw new InvalidRequestException(
                     "above is %s; it must be below %d"
-                            .formatted(Long.toUnsignedString(above), ABOVE_LIMIT));
+                            .formatted(
+                                    Long.toUnsignedString(above),
+                                    ClusterLimits.RESTORED_VERSION_LIMIT));
         }
         return new RestoreOptions(above, progress);
     }

@@ -4,7 +4,10 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.engine.StorageBatch;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Executes the {@link Command.Extension} commands of one type of {@link Namespace}. Implementations
@@ -16,6 +19,16 @@ public interface StateMachineExtension {
 
     /** Starts to execute the commands of one batch. */
     BatchExecutor newExecutor(StorageBatch batch);
+
+    /**
+     * Returns whether a backup needs an entry.
+     *
+     * @param snapshot returns the value of another key of the namespace, or null
+     */
+    default boolean isBackedUp(
+            Namespace namespace, RawEntry entry, Function<Bytes, @Nullable Bytes> snapshot) {
+        return true;
+    }
 
     /**
      * Returns the value that a restore stores for an entry of a backup. Region times in the entry

@@ -3,8 +3,8 @@ package io.flaredb.etcd.apply;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.auth.ReplicaChecks;
+import io.flaredb.etcd.backup.BackupRecords;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -13,18 +13,17 @@ import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.ResponseEntries;
 import io.flaredb.etcd.mvcc.TxnRunner;
-import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
-import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
-import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
-import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.engine.StorageBatch;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Executes the log entries of etcd key spaces. Thread-safe. */
 public final class EtcdStateMachine implements StateMachineExtension {
@@ -49,42 +48,15 @@ public final class EtcdStateMachine implements StateMachineExtension {
         return new Executor(batch, limits);
     }
 
-    /** Leases start again, and the sweep deletes the history that the new version base compacts. */
+    @Override
+    public boolean isBackedUp(
+            Namespace namespace, RawEntry entry, Function<Bytes, @Nullable Bytes> snapshot) {
+        return new BackupRecords(new KeySpaceLayout(namespace)).isBackedUp(entry, snapshot);
+    }
+
     @Override
     public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
-        KeySpaceLayout layout = new KeySpaceLayout(namespace);
-        try {
-            layout.checkRecord(key, value);
-            if (key.equals(layout.policy())) {
-                PolicyValidator.check(
-                        Payloads.parse(
-                                AuthPolicy.parser(),
-                                UnsafeByteOperations.unsafeWrap(value.unsafeArray())),
-                        PolicyValidator.MAX_STORED_BYTES);
-            }
-            if (layout.isState(key)) {
-                KeySpaceState state = MvccReader.parseState(value.unsafeArray());
-                PolicyValidator.checkCounters(state);
-                return Bytes.wrap(
-                        state.toBuilder()
-                                .setSweepDeadlineMs(1)
-                                .setWriteStartMs(MvccReader.hasPendingWrite(state) ? 1 : 0)
-                                .clearWritePauseEndMs()
-                                .build()
-                                .toByteArray());
-            }
-            if (layout.isLease(key)) {
-                LeaseRecord lease = LeaseRecord.decode(value);
-                return MvccReader.hasEnded(lease)
-                        ? value
-                        : lease.withDeadline(MvccReader.NOT_STARTED).encode();
-            }
-            return value;
-        } catch (DataCorruptionException | IllegalArgumentException e) {
-            // This must not stop the store.
-            throw new IllegalArgumentException(
-                    "the backup has an invalid record of the " + namespace, e);
-        }
+        return new BackupRecords(new KeySpaceLayout(namespace)).restoredValue(key, value);
     }
 
     private static final class Executor implements BatchExecutor {

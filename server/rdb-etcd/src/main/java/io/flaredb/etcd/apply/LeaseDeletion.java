@@ -47,7 +47,10 @@ final class LeaseDeletion {
             update.writer()
                     .delete(
                             position,
-                            require(update.reader().get(key, position), "a key of a lease"));
+                            require(
+                                    update.reader()
+                                            .get(key, ChangePosition.startOf(Long.MAX_VALUE)),
+                                    "a key of a lease"));
             position = position.next();
         }
         if (!isComplete()) {

@@ -3,15 +3,12 @@ package io.flaredb.etcd.mvcc;
 import com.google.common.collect.Comparators;
 import com.google.common.collect.Range;
 import com.google.protobuf.ByteString;
-import com.google.protobuf.Int64Value;
 import com.google.protobuf.TextFormat;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeyChangeOrBuilder;
-import io.flaredb.etcd.proto.PendingWrite;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 
@@ -110,7 +107,7 @@ public record KeySpaceLayout(Namespace namespace) {
     }
 
     /** A large value is stored apart, so that a search of the history does not read it. */
-    static boolean hasValueRecord(KeyChangeOrBuilder change) {
+    public static boolean hasValueRecord(KeyChangeOrBuilder change) {
         return change.getValueSize() > MAX_INLINE_VALUE_BYTES;
     }
 
@@ -165,52 +162,49 @@ public record KeySpaceLayout(Namespace namespace) {
         return stored.size() == tagIndex() + 1 && stored.unsafeArray()[tagIndex()] == STATE;
     }
 
-    /**
-     * Checks a record from outside the store, as far as that is possible without the other records.
-     *
-     * @throws IllegalArgumentException if its key is unknown, or if it is an invalid change or
-     *     count
-     * @throws io.flaredb.storage.DataCorruptionException if its value cannot be parsed
-     */
-    public void checkRecord(Bytes stored, Bytes value) {
+    /** The kinds of records, in key order. */
+    public enum Kind {
+        ATTACHMENT,
+        CHANGE,
+        HEAD,
+        LEASE,
+        OWNER,
+        PENDING_WRITE,
+        STATE,
+        POLICY,
+        VALUE,
+        UNKNOWN
+    }
+
+    /** Classifies a storage key of this key space by its tag and its length. */
+    public Kind kindOf(Bytes stored) {
         int restBytes = stored.size() - tagIndex() - 1;
-        byte[] content = value.unsafeArray();
-        boolean isValid =
-                restBytes >= 0
-                        && restBytes <= Long.BYTES + MAX_KEY_BYTES
-                        && switch (stored.unsafeArray()[tagIndex()]) {
-                            case ATTACHMENT -> restBytes > Long.BYTES;
-                            case CHANGE -> {
-                                KeyChange change = MvccReader.parse(KeyChange.parser(), content);
-                                yield isValid(change)
-                                        && stored.equals(change(ChangePosition.of(change)));
-                            }
-                            case HEAD -> isValid(MvccReader.parse(KeyChange.parser(), content));
-                            case OWNER ->
-                                    MvccReader.parse(Int64Value.parser(), content).getValue() > 0;
-                            case PENDING_WRITE ->
-                                    restBytes == 0
-                                            && MvccReader.parse(PendingWrite.parser(), content)
-                                                            .getOrdinal()
-                                                    >= 0;
-                            case POLICY -> restBytes == 0;
-                            case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
-                            default -> isLease(stored) || isState(stored);
-                        };
-        if (!isValid) {
-            throw new IllegalArgumentException("the record does not match its key");
+        boolean hasPosition = restBytes == Long.BYTES + Integer.BYTES;
+        if (restBytes < 0 || restBytes > Long.BYTES + MAX_KEY_BYTES) {
+            return Kind.UNKNOWN;
         }
+        return switch (stored.unsafeArray()[tagIndex()]) {
+            case ATTACHMENT -> restBytes > Long.BYTES ? Kind.ATTACHMENT : Kind.UNKNOWN;
+            case CHANGE -> hasPosition ? Kind.CHANGE : Kind.UNKNOWN;
+            case HEAD -> restBytes > 0 && restBytes <= MAX_KEY_BYTES ? Kind.HEAD : Kind.UNKNOWN;
+            case LEASE -> isLease(stored) ? Kind.LEASE : Kind.UNKNOWN;
+            case OWNER -> Kind.OWNER;
+            case PENDING_WRITE -> restBytes == 0 ? Kind.PENDING_WRITE : Kind.UNKNOWN;
+            case STATE -> isState(stored) ? Kind.STATE : Kind.UNKNOWN;
+            case POLICY -> restBytes == 0 ? Kind.POLICY : Kind.UNKNOWN;
+            case VALUE -> hasPosition ? Kind.VALUE : Kind.UNKNOWN;
+            default -> Kind.UNKNOWN;
+        };
     }
 
-    /** A link that does not lead into the past could make a search endless. */
-    private static boolean isValid(KeyChange change) {
-        ChangePosition position = ChangePosition.of(change);
-        return change.getValueSize() >= 0
-                && ChangePosition.previousOf(change).isBefore(position)
-                && new ChangePosition(change.getSkipRevision(), change.getSkipOrdinal())
-                        .isBefore(position);
+    /** Returns the storage key of the change to which a large value belongs. */
+    public Bytes changeOfValue(Bytes value) {
+        return finish(
+                start(CHANGE, Long.BYTES + Integer.BYTES)
+                        .put(suffix(value, 0).asReadOnlyByteBuffer()));
     }
 
+    /** Returns the lease in the storage key of a lease or an attachment. */
     public long idOfLease(Bytes lease) {
         return ByteBuffer.wrap(lease.unsafeArray()).getLong(tagIndex() + 1);
     }

@@ -480,7 +480,8 @@ public final class MvccReader {
         return parse(KeySpaceState.parser(), stored);
     }
 
-    static <M> M parse(Parser<M> parser, byte[] stored) {
+    /** Decodes a stored record. */
+    public static <M> M parse(Parser<M> parser, byte[] stored) {
         try {
             return parser.parseFrom(stored); // copies, so that one field does not retain the others
         } catch (InvalidProtocolBufferException e) {

@@ -17,6 +17,8 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.backup.BackupRecords;
+import io.flaredb.etcd.backup.EtcdBackupCheck;
 import io.flaredb.etcd.migration.SnapshotFileSource;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
@@ -60,9 +62,13 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.backup.BackupNamespace;
+import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageBatch;
@@ -87,7 +93,9 @@ import java.util.Random;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -115,6 +123,9 @@ class EtcdStateMachineTest {
     private long index;
     private long timeMillis = 1;
 
+    /** Whether the test stores records that no request can store. Its backups are then invalid. */
+    private boolean hasInvalidRecords;
+
     @BeforeEach
     void open(@TempDir Path directory) {
         engine = StorageEngine.open(directory, new StorageOptions(8 << 20, 1 << 20, 1 << 20));
@@ -122,7 +133,11 @@ class EtcdStateMachineTest {
 
     @AfterEach
     void close() {
-        engine.close();
+        try {
+            verifiedBackup();
+        } finally {
+            engine.close();
+        }
     }
 
     @Test
@@ -476,6 +491,43 @@ class EtcdStateMachineTest {
         }
     }
 
+    @Test
+    void aBackupAtEveryStepOfAWriteRestoresItsResult() {
+        Random random = new Random(TestSeed.get());
+        for (int round = 0; round < 30; round++) {
+            apply(grant(7));
+            for (int i = random.nextInt(12); i > 0; i--) {
+                apply(request().setPut(randomPut(random, randomKey(random))));
+            }
+            startRandomWrite(random);
+            List<String> expected = completedEntries();
+            do {
+                restoreInPlace();
+                assertThat(completedEntries()).isEqualTo(expected);
+                apply(sweep());
+            } while (MvccReader.hasPendingWrite(state()));
+            finishWrite();
+
+            assertThat(read(state().getRevision())).isEqualTo(expected);
+        }
+    }
+
+    /** An undecided write has a revision that the key space has not reached. */
+    private List<String> completedEntries() {
+        long revision = Math.max(state().getRevision(), state().getWriteRevision());
+        return engine.extensions()
+                .atSnapshot(snapshot ->
+                        entries(
+                                readAll(
+                                        new MvccReader(
+                                                        snapshot,
+                                                        LAYOUT,
+                                                        PendingRevision.of(state()))
+                                                .completing(),
+                                        revision,
+                                        SortOrder.ASCEND)));
+    }
+
     private static PutRequest.Builder randomPut(Random random, String key) {
         String value = "v".repeat(random.nextBoolean() ? 5_000 : 0) + random.nextInt();
         return put(key, value).setLease(random.nextInt(3) == 0 ? 0 : 7);
@@ -720,6 +772,7 @@ class EtcdStateMachineTest {
 
     @Test
     void lockFindsItsHolderBehindMoreKeysThanAWriteMayRead() {
+        hasInvalidRecords = true;
         putKeys(0, "a".repeat(400_000));
         var txn =
                 TxnRequest.newBuilder()
@@ -773,6 +826,7 @@ class EtcdStateMachineTest {
 
     @Test
     void rejectsComparisonsThatReadTooManyBytes() {
+        hasInvalidRecords = true;
         putKeys(0, "a".repeat(200_000));
         var all =
                 Compare.newBuilder()
@@ -833,6 +887,7 @@ class EtcdStateMachineTest {
 
     @Test
     void endedLeaseIsNotScannedFromItsFirstKeyAgain() {
+        hasInvalidRecords = true;
         apply(grant(7));
         putKeys(7, "a", "b", "c", "d", "e");
         applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
@@ -1074,7 +1129,67 @@ class EtcdStateMachineTest {
             }
             batch.commit();
             executor.close();
+            if (MvccReader.hasPendingWrite(state()) || state().getSweepDeadlineMs() != 0) {
+                verifiedBackup();
+            }
             return responses;
+        }
+    }
+
+    /** Returns the records that a backup would have now. They must pass its verification. */
+    @CanIgnoreReturnValue
+    private List<RawEntry> verifiedBackup() {
+        List<RawEntry> records = new ArrayList<>();
+        Function<Bytes, @Nullable Bytes> snapshot =
+                key -> {
+                    byte[] stored = engine.extensions().get(key);
+                    return stored == null ? null : Bytes.wrap(stored);
+                };
+        engine.extensions()
+                .scan(
+                        LAYOUT.namespace().range(),
+                        (key, value) -> records.add(new RawEntry(key, Bytes.wrap(value))));
+        records.removeIf(each -> !new BackupRecords(LAYOUT).isBackedUp(each, snapshot));
+        if (!records.isEmpty() && !hasInvalidRecords) {
+            var check =
+                    new EtcdBackupCheck()
+                            .start(
+                                    BackupManifest.newBuilder()
+                                            .setHighestVersion(
+                                                    engine.applyState(REGION).versionBase())
+                                            .build(),
+                                    BackupNamespace.newBuilder()
+                                            .setType(KeySpaceLayout.TYPE)
+                                            .setName("test")
+                                            .build())
+                            .orElseThrow();
+            records.forEach(each ->
+                    check.add(
+                            BackupEntry.newBuilder()
+                                    .setKey(ByteStrings.toProto(each.key()))
+                                    .setValue(ByteStrings.toProto(each.value()))
+                                    .build()));
+            check.finish();
+        }
+        return records;
+    }
+
+    /** Replaces the key space with its backup. */
+    private void restoreInPlace() {
+        List<RawEntry> records = verifiedBackup();
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            batch.advanceTo(++index);
+            batch.raiseVersionBase(batch.versionBase() + 1);
+            batch.extensions().deleteRange(LAYOUT.namespace().range());
+            for (RawEntry each : records) {
+                batch.extensions()
+                        .put(
+                                each.key(),
+                                new BackupRecords(LAYOUT)
+                                        .restoredValue(each.key(), each.value())
+                                        .unsafeArray());
+            }
+            batch.commit();
         }
     }
 

@@ -16,6 +16,7 @@ import com.google.protobuf.TextFormat;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.internal.factory.ExtensionClient;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestCaller;
@@ -146,6 +147,7 @@ class EtcdImporterTest {
         assertThat(target.kv().range(get("a1").build()).getCount()).isZero();
         assertThatThrownBy(() -> run(SILENT)).hasMessageContaining("holds data");
         assertThat(all(target).getCount()).isEqualTo(50);
+        assertBackupVerifies();
     }
 
     @Test
@@ -162,8 +164,14 @@ class EtcdImporterTest {
         assertThatThrownBy(() -> write(target, put("a", "")))
                 .hasMessageContaining("has not finished");
         assertThat(health()).contains("IMPORT NOT FINISHED");
+        assertBackupVerifies();
         run(SILENT);
         assertThat(entries(all(target).getKvsList())).containsExactly("kept=");
+    }
+
+    private void assertBackupVerifies() {
+        db.backups().create(root.resolve("backup"));
+        assertThat(BackupFiles.verify(root.resolve("backup")).extensions()).hasSize(1);
     }
 
     @Test

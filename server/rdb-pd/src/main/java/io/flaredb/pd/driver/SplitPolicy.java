@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
@@ -43,8 +44,8 @@ final class SplitPolicy {
     private static final int MAX_REPLICAS_PER_STORE = 1_024;
 
     // Every store heartbeat returns the prefixes.
-    private static final int MAX_PREFIXES = 64;
-    private static final int MAX_PREFIX_BYTES = 256;
+    private static final int MAX_PREFIXES = ClusterLimits.MAX_PROTECTED_PREFIXES;
+    private static final int MAX_PREFIX_BYTES = ClusterLimits.MAX_PROTECTED_PREFIX_BYTES;
 
     private static final int MAX_ADMITTED = 1_024;
     private static final long SPLIT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);

@@ -1,5 +1,6 @@
 package io.flaredb.pd.execution;
 
+import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
@@ -29,7 +30,7 @@ import java.util.stream.Collectors;
  */
 public final class SchedulingAdmin {
     /** The highest configurable number of replicas per region. */
-    public static final int MAX_REPLICAS = 7;
+    public static final int MAX_REPLICAS = ClusterLimits.MAX_REPLICAS;
 
     /** More than the step limits allow, unless regions have lost their leaders. */
     private static final int MAX_LISTED_STEPS = 256;

@@ -100,7 +100,10 @@ public final class PolicyAdmin {
             }
             PolicyEditor editor = new PolicyEditor(state.policy(), wallClock.getAsLong());
             edit.action().accept(editor);
-            return state.with(editor.finish(), edit.requestId());
+            AccessPolicy changed = editor.finish();
+            return request instanceof ImportPolicyRequest r && r.getValidateOnly()
+                    ? state
+                    : state.with(changed, edit.requestId());
         });
     }
 

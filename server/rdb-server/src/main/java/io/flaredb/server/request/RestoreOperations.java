@@ -105,8 +105,8 @@ final class RestoreOperations {
                                 ByteStrings.toProto(
                                         Objects.requireNonNullElse(
                                                 page.resumeKey(), range.endExclusive())));
-        if (!countOnly) {
-            for (RawEntry entry : page.entries()) {
+        for (RawEntry entry : page.entries()) {
+            if (!countOnly && isBackedUp(data, entry)) {
                 response.addEntries(
                         BackupEntry.newBuilder()
                                 .setExtension(true)
@@ -115,6 +115,21 @@ final class RestoreOperations {
             }
         }
         return response.build();
+    }
+
+    private static boolean isBackedUp(KvView data, RawEntry entry) {
+        Namespace namespace = RestoreStep.LoadExtensions.namespaceOf(entry);
+        return ExtensionExecutors.extensionOf(namespace)
+                .isBackedUp(
+                        namespace,
+                        entry,
+                        key -> {
+                            var scan =
+                                    new RangeScan(
+                                            new KeyRange(key, key.next()), 1, EXPORT_PAGE_BYTES);
+                            List<RawEntry> found = data.scanExtensions(scan).entries();
+                            return found.isEmpty() ? null : found.getFirst().value();
+                        });
     }
 
     private KvOperation<GetRestoreStateResponse> getState(

@@ -4,11 +4,9 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.BackupStorage;
 import java.io.IOException;
-import java.io.InputStream;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
-import java.util.zip.CRC32C;
 
 /**
  * A backup and all of its bases.
@@ -19,10 +17,15 @@ public record BackupChain(List<StoredBackup> backups) {
     /** A reader holds one open file and one entry per backup. */
     static final int MAX_LENGTH = 100;
 
-    private static final int BUFFER_BYTES = 1 << 20;
-
-    /** Finds the bases of a backup, and verifies the checksum of every file. */
+    /** Opens a chain, and applies all checks of {@link ChainVerifier}. */
     public static BackupChain verify(BackupStorage storage, BackupProgress progress) {
+        BackupChain chain = open(storage);
+        new ChainVerifier(chain).run(progress);
+        return chain;
+    }
+
+    /** Finds the bases of a backup. It reads no data file. */
+    static BackupChain open(BackupStorage storage) {
         Deque<StoredBackup> backups = new ArrayDeque<>(List.of(StoredBackup.open(storage)));
         while (backups.getFirst().base().isPresent()) {
             if (backups.size() == MAX_LENGTH) {
@@ -32,9 +35,7 @@ public record BackupChain(List<StoredBackup> backups) {
             }
             backups.addFirst(openBase(backups.getFirst()));
         }
-        BackupChain chain = new BackupChain(List.copyOf(backups));
-        chain.verifyFiles(progress);
-        return chain;
+        return new BackupChain(List.copyOf(backups));
     }
 
     private static StoredBackup openBase(StoredBackup backup) {
@@ -63,27 +64,6 @@ public record BackupChain(List<StoredBackup> backups) {
                             + " instead");
         }
         return base;
-    }
-
-    private void verifyFiles(BackupProgress progress) {
-        long total = backups.stream().mapToLong(StoredBackup::storedBytes).sum();
-        long done = 0;
-        byte[] buffer = new byte[BUFFER_BYTES];
-        for (StoredBackup backup : backups) {
-            for (int i = 0; i < backup.manifest().getFilesCount(); i++) {
-                CRC32C crc = new CRC32C();
-                try (InputStream in = backup.readDataFile(i)) {
-                    for (int size = in.read(buffer); size >= 0; size = in.read(buffer)) {
-                        crc.update(buffer, 0, size);
-                        done += size;
-                        progress.onProgress(BackupProgress.Stage.VERIFY, done, total);
-                    }
-                } catch (IOException e) {
-                    throw BackupErrors.cannotRead(backup.dataFile(i), e);
-                }
-                backup.checkChecksum(i, crc);
-            }
-        }
     }
 
     public StoredBackup newest() {

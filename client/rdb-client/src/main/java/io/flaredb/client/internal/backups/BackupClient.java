@@ -57,7 +57,7 @@ public final class BackupClient implements Backups {
             BackupChain base = new BackupChain(List.of());
             if (options.base().isPresent()) {
                 manifest.setBasePath(pathToBase(storage, options.base().get()));
-                base = BackupChain.verify(options.base().get(), options.progress());
+                base = BackupChain.open(options.base().get());
                 checkBase(base, manifest.getClusterId());
                 manifest.setBaseId(base.newest().manifest().getId());
             }

@@ -13,7 +13,6 @@ import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.ImportPolicyRequest;
@@ -151,14 +150,10 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
         return call(backend.auth()::exportPolicy);
     }
 
-    void importPolicy(AccessPolicy policy, long requestId) {
+    void importPolicy(ImportPolicyRequest.Builder policy) {
+        ImportPolicyRequest template = policy.build();
         LongFunction<ImportPolicyRequest> request =
-                cluster ->
-                        ImportPolicyRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setPolicy(policy)
-                                .build();
+                cluster -> template.toBuilder().setClusterId(cluster).build();
         call(deadline ->
                 backend.auth().change(AuthGrpc.getImportPolicyMethod(), request, deadline));
     }

@@ -2,10 +2,12 @@ package io.flaredb.client.internal.backups;
 
 import com.google.common.collect.AbstractIterator;
 import com.google.protobuf.ByteString;
+import io.flaredb.client.CorruptionException;
 import io.flaredb.proto.backup.BackupRecord;
 import io.flaredb.proto.kv.BackupEntry;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.PriorityQueue;
 import java.util.Queue;
 import org.jspecify.annotations.Nullable;
@@ -23,15 +25,18 @@ final class ChainReader extends AbstractIterator<BackupEntry> implements AutoClo
                             BackupEntry::getKey, ByteString.unsignedLexicographicalComparator());
 
     /** The next record of the backup at {@code position} in the chain. */
-    private record Head(BackupRecord.Kind kind, BackupEntry entry, int position) {}
+    private record Head(BackupRecord.Kind kind, BackupEntry entry, int position, int fileIndex) {}
 
+    private final BackupChain chain;
     private final List<DataFileReader> readers;
     private final Queue<Head> heads =
             new PriorityQueue<>(
                     Comparator.comparing(Head::entry, ORDER).thenComparingInt(Head::position));
     private int started;
+    private @Nullable Head last;
 
     ChainReader(BackupChain chain) {
+        this.chain = chain;
         this.readers = chain.backups().stream().map(DataFileReader::new).toList();
     }
 
@@ -62,6 +67,7 @@ final class ChainReader extends AbstractIterator<BackupEntry> implements AutoClo
         Head head;
         do {
             head = heads.remove();
+            last = head;
             entry = apply(head, entry);
             advance(head.position());
         } while (!heads.isEmpty() && ORDER.compare(heads.element().entry(), head.entry()) == 0);
@@ -73,7 +79,7 @@ final class ChainReader extends AbstractIterator<BackupEntry> implements AutoClo
             return head.entry();
         }
         if (older == null || head.kind() == BackupRecord.Kind.UNRECOGNIZED) {
-            throw readers.get(head.position()).corrupt("a record does not match the base");
+            throw corrupt("a record does not match the base");
         }
         return head.kind() == BackupRecord.Kind.DELETE
                 ? null
@@ -81,10 +87,24 @@ final class ChainReader extends AbstractIterator<BackupEntry> implements AutoClo
     }
 
     private void advance(int position) {
-        BackupRecord record = readers.get(position).next();
+        DataFileReader reader = readers.get(position);
+        BackupRecord record = reader.next();
         if (record != null) {
-            heads.add(new Head(record.getKind(), record.getEntry(), position));
+            heads.add(new Head(record.getKind(), record.getEntry(), position, reader.fileIndex()));
         }
+    }
+
+    /** Blames the file of the last entry, unless a damaged file explains the problem. */
+    CorruptionException corrupt(String reason) {
+        checkChecksums();
+        Head head = Objects.requireNonNull(last);
+        return BackupErrors.corrupt(
+                chain.backups().get(head.position()).dataFile(head.fileIndex()), reason);
+    }
+
+    /** Throws if a file that is being read is damaged. No entry can be read afterward. */
+    void checkChecksums() {
+        readers.forEach(DataFileReader::checkChecksum);
     }
 
     @Override

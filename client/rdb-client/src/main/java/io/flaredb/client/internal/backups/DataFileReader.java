@@ -19,8 +19,8 @@ import java.util.zip.ZipException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the records of one backup. It checks each file's checksum again, in case the file has
- * changed since its verification. Not thread-safe.
+ * Reads the records of one backup, and checks their order and each file's checksum. Not
+ * thread-safe.
  */
 final class DataFileReader implements AutoCloseable {
     private static final int BUFFER_BYTES = 64 << 10;
@@ -75,8 +75,25 @@ final class DataFileReader implements AutoCloseable {
         if (decompressed.read() >= 0) {
             throw corrupt("it decompresses to more than " + MAX_FILE_BYTES + " bytes");
         }
-        ByteStreams.exhaust(file);
+        checkChecksum();
+    }
+
+    /** Skips the rest of the current file, and throws if the file is damaged. */
+    void checkChecksum() {
+        if (index < 0) {
+            return;
+        }
+        try {
+            ByteStreams.exhaust(file);
+        } catch (IOException e) {
+            throw BackupErrors.cannotRead(backup.dataFile(index), e);
+        }
         backup.checkChecksum(index, crc);
+    }
+
+    /** Returns the number of the file that has the last record. */
+    int fileIndex() {
+        return index;
     }
 
     private void openNextFile() throws IOException {
@@ -90,7 +107,8 @@ final class DataFileReader implements AutoCloseable {
         records.setSizeLimit(MAX_RECORD_BYTES);
     }
 
-    CorruptionException corrupt(String reason) {
+    private CorruptionException corrupt(String reason) {
+        checkChecksum();
         return BackupErrors.corrupt(backup.dataFile(index), reason);
     }
 

@@ -63,7 +63,8 @@ final class LoadPipeline {
             flush();
             region = Objects.requireNonNull(regionsByStart.floorEntry(key)).getValue();
         }
-        if (!batch.isEmpty() && batch.get(0).getExtension() != entry.getExtension()) {
+        if (ChainReader.sizeOf(entry) >= BATCH_BYTES // it may fill a request by itself
+                || (!batch.isEmpty() && batch.get(0).getExtension() != entry.getExtension())) {
             flush();
         }
         batch.add(entry);
@@ -73,13 +74,12 @@ final class LoadPipeline {
         }
     }
 
-    /** Waits until all entries are committed, and returns their size. */
-    long finish() {
+    /** Waits until all entries are committed. */
+    void finish() {
         flush();
         while (!inFlight.isEmpty()) {
             awaitOldest();
         }
-        return loadedBytes;
     }
 
     private void flush() {

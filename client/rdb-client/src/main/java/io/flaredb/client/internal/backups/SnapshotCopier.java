@@ -3,7 +3,6 @@ package io.flaredb.client.internal.backups;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
@@ -12,14 +11,10 @@ import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.proto.backup.BackupManifest;
-import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.kv.ExportExtensionsResponse;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -79,7 +74,6 @@ final class SnapshotCopier {
         dueNanos = System.nanoTime();
         for (KeyValue entry : snapshot.raw().scan(KeyRange.ALL)) {
             add(entryOf(entry.key(), entry.value()).build());
-            manifest.setRawKeys(manifest.getRawKeys() + 1);
             onRead(entry.key().size() + entry.value().size());
         }
         for (VersionedEntry entry : snapshot.scan(KeyRange.ALL)) {
@@ -92,7 +86,6 @@ final class SnapshotCopier {
                                 .setTtlMs(
                                         entry.ttl().map(SnapshotCopier::validTtlMillis).orElse(0L))
                                 .build());
-                manifest.setCasKeys(manifest.getCasKeys() + 1);
             }
             onRead(entry.key().size() + entry.value().size());
         }
@@ -101,25 +94,13 @@ final class SnapshotCopier {
     }
 
     private void copyExtensions() throws IOException {
-        Map<Namespace, Long> sizes = new LinkedHashMap<>();
         for (ExportExtensionsResponse page : cluster.extensionPages(snapshot.timestamp(), false)) {
+            copiedKeys += page.getCount() - page.getEntriesCount(); // the store has omitted these
             for (BackupEntry entry : page.getEntriesList()) {
                 add(entry);
-                int sizeBytes = ChainReader.sizeOf(entry);
-                sizes.merge(
-                        Objects.requireNonNull(
-                                Namespace.containing(KvMessageMapper.toBytes(entry.getKey()))),
-                        (long) sizeBytes,
-                        Long::sum);
-                onRead(sizeBytes);
+                onRead(ChainReader.sizeOf(entry));
             }
         }
-        sizes.forEach((namespace, sizeBytes) ->
-                manifest.addNamespaces(
-                        BackupNamespace.newBuilder()
-                                .setType(namespace.type())
-                                .setName(namespace.name())
-                                .setDataBytes(sizeBytes)));
     }
 
     /** A key that is about to expire reports 0, which would make it permanent. */
@@ -137,7 +118,7 @@ final class SnapshotCopier {
 
     private void add(BackupEntry entry) throws IOException {
         out.add(entry);
-        manifest.setDataBytes(manifest.getDataBytes() + ChainReader.sizeOf(entry));
+        EntryTally.add(manifest, entry);
     }
 
     private void onRead(int sizeBytes) {

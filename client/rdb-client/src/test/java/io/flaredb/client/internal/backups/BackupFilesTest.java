@@ -5,7 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.common.collect.Lists;
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.CorruptionException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.BackupStorage;
@@ -161,10 +164,11 @@ class BackupFilesTest {
                                                 .setValue(ByteString.copyFrom(new byte[1 << 19])))
                                 .build());
             }
-            out.commit(BackupManifest.newBuilder());
+            out.commit(emptyManifest());
         }
 
-        assertThatThrownBy(() -> read(chain("forged"))).isInstanceOf(CorruptionException.class);
+        assertThatThrownBy(() -> read(BackupChain.open(storage("forged"))))
+                .isInstanceOf(CorruptionException.class);
     }
 
     @Test
@@ -172,7 +176,7 @@ class BackupFilesTest {
         try (BackupWriter first = new BackupWriter(storage("full"), 7, 200)) {
             assertThatThrownBy(() -> write("full", null, entries("b")))
                     .hasMessageContaining("not an empty directory");
-            first.commit(BackupManifest.newBuilder());
+            first.commit(emptyManifest());
         }
 
         assertThat(chain("full").newest().manifest().getId()).isEqualTo(7);
@@ -185,11 +189,44 @@ class BackupFilesTest {
             Files.move(root.resolve("full"), root.resolve("deleted"));
             write("full", null, entries("b"));
 
-            assertThatThrownBy(() -> first.commit(BackupManifest.newBuilder()))
+            assertThatThrownBy(() -> first.commit(emptyManifest()))
                     .hasMessageContaining("0000000000000007-000001.gz is missing");
         }
 
         assertThat(read(chain("full"))).isEqualTo(entries("b"));
+    }
+
+    @Test
+    void verifiesTheMergedEntriesAndNamesTheFileOfAnInvalidOne() throws IOException {
+        BackupEntry invalid = entries("a").get(0).toBuilder().setVersion(-1).build();
+        write("full", null, List.of(invalid));
+        write("kept", "full", List.of(entries("b").get(0), invalid));
+        write("deleted", "full", entries("b"));
+
+        assertThatThrownBy(() -> chain("kept"))
+                .hasMessageContainingAll("full/0000000000000001-000001.gz", "a version is");
+        assertThat(read(chain("deleted"))).isEqualTo(entries("b"));
+    }
+
+    @Test
+    void rejectsAKeySpaceThatNothingOnTheClassPathCanVerify() throws IOException {
+        Bytes key = Namespace.of("etcd", "default").prefix().concat(Bytes.utf8("s"));
+        write(
+                "full",
+                null,
+                List.of(
+                        BackupEntry.newBuilder()
+                                .setExtension(true)
+                                .setKey(ByteString.copyFrom(key.unsafeArray()))
+                                .build()));
+
+        assertThatThrownBy(() -> chain("full"))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasMessageContainingAll("etcd key space \"default\"", "use the flaredb command");
+    }
+
+    private static BackupManifest.Builder emptyManifest() {
+        return BackupManifest.newBuilder().setTimestamp(1).setCreatedMs(1);
     }
 
     private static void flipBit(Path file) throws IOException {
@@ -225,8 +262,9 @@ class BackupFilesTest {
 
     private void write(String name, @Nullable String base, Collection<BackupEntry> entries)
             throws IOException {
-        BackupChain older = base == null ? new BackupChain(List.of()) : chain(base);
-        BackupManifest.Builder manifest = BackupManifest.newBuilder();
+        BackupChain older =
+                base == null ? new BackupChain(List.of()) : BackupChain.open(storage(base));
+        BackupManifest.Builder manifest = emptyManifest();
         if (base != null) {
             manifest.setBaseId(older.newest().manifest().getId()).setBasePath("../" + base);
         }
@@ -235,6 +273,7 @@ class BackupFilesTest {
             DeltaWriter delta = new DeltaWriter(reader, out);
             for (BackupEntry entry : entries) {
                 delta.add(entry);
+                EntryTally.add(manifest, entry);
             }
             delta.finish();
             out.commit(manifest);

@@ -3,15 +3,20 @@ package io.flaredb.client.internal.backups;
 import com.google.common.collect.Comparators;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.BackupStorage;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.fuzz.harness.Finding;
 import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzTarget;
+import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.extension.ExtensionExecutors;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.User;
 import io.flaredb.proto.backup.BackupFile;
@@ -25,6 +30,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import java.util.zip.GZIPOutputStream;
@@ -47,23 +53,38 @@ public final class BackupFilesTarget implements FuzzTarget {
                         .setKey(ByteString.copyFromUtf8("k"))
                         .setValue(ByteString.copyFromUtf8("v"))
                         .build();
+        ByteString stateKey =
+                ByteString.copyFrom(
+                        new KeySpaceLayout(Namespace.of("etcd", "default")).state().unsafeArray());
+        ByteString state = KeySpaceState.newBuilder().setRevision(1).build().toByteString();
+        int stateBytes = stateKey.size() + state.size();
         List<BackupEntry> entries =
                 List.of(
                         raw,
                         raw.toBuilder().setVersion(2).setTtlMs(9).build(),
-                        raw.toBuilder().setExtension(true).build());
+                        BackupEntry.newBuilder()
+                                .setExtension(true)
+                                .setKey(stateKey)
+                                .setValue(state)
+                                .build());
         byte[] manifest =
                 BackupManifest.newBuilder()
                         .setId(2)
                         .setBaseId(1)
                         .setBasePath("../base")
                         .setCreatedMs(3)
-                        .setDataBytes(6)
+                        .setHighestVersion(2)
+                        .setRawKeys(1)
+                        .setCasKeys(1)
+                        .setDataBytes(4 + stateBytes)
                         .setPolicy(
                                 AccessPolicy.newBuilder()
                                         .addUsers(User.newBuilder().setName("alice")))
                         .addNamespaces(
-                                BackupNamespace.newBuilder().setType("etcd").setName("default"))
+                                BackupNamespace.newBuilder()
+                                        .setType("etcd")
+                                        .setName("default")
+                                        .setDataBytes(stateBytes))
                         .build()
                         .toByteArray();
         return Stream.of(
@@ -119,6 +140,25 @@ public final class BackupFilesTarget implements FuzzTarget {
             if (!Comparators.isInStrictOrder(() -> entries, ChainReader.ORDER)) {
                 throw new Finding("order", "the entries are not sorted");
             }
+        }
+        try (ChainReader entries = new ChainReader(chain)) {
+            entries.forEachRemaining(BackupFilesTarget::load);
+        }
+    }
+
+    /** Throws if a store would reject the entry. */
+    private static void load(BackupEntry entry) {
+        Bytes key = Bytes.wrap(entry.getKey().toByteArray());
+        Bytes value = Bytes.wrap(entry.getValue().toByteArray());
+        if (entry.getVersion() < 0) {
+            throw new Finding("version", "a version is 2^63 or higher");
+        }
+        if (entry.getExtension()) {
+            Namespace namespace = Objects.requireNonNull(Namespace.containing(key));
+            var unused =
+                    ExtensionExecutors.extensionOf(namespace).restoredValue(namespace, key, value);
+        } else {
+            var unused = new RestoreStep.Entry(key, entry.getVersion(), entry.getTtlMs(), value);
         }
     }
 
