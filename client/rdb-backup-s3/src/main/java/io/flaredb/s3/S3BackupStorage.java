@@ -1,6 +1,5 @@
 package io.flaredb.s3;
 
-import com.google.common.base.Throwables;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
@@ -224,8 +223,10 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
                             .endpointOverride()
                             .map(Object::toString)
                             .orElse("S3");
+            // Guava's Throwables is not available beside the shaded client.
             String remedy =
-                    Throwables.getRootCause(cause) instanceof CertPathBuilderException
+                    Stream.<Throwable>iterate(cause, Objects::nonNull, Throwable::getCause)
+                                    .anyMatch(CertPathBuilderException.class::isInstance)
                             ? "; set AWS_CA_BUNDLE to the certificate of the server's CA"
                             : "";
             return new UnavailableException(
