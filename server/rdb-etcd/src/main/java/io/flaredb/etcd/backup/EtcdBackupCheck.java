@@ -7,6 +7,7 @@ import com.google.common.primitives.Longs;
 import com.google.protobuf.Int64Value;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -19,7 +20,7 @@ import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.verify.BackupCheck;
-import java.security.SecureRandom;
+import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.Optional;
 import java.util.Queue;
@@ -67,8 +68,8 @@ public final class EtcdBackupCheck implements BackupCheck {
         KeySpaceCheck(KeySpaceLayout layout, long highestVersion) {
             this.layout = layout;
             this.highestVersion = highestVersion;
-            SecureRandom random = new SecureRandom();
-            this.hash = Hashing.sipHash24(random.nextLong(), random.nextLong());
+            ByteBuffer key = Passwords.newKey().asReadOnlyByteBuffer();
+            this.hash = Hashing.sipHash24(key.getLong(), key.getLong());
         }
 
         @Override
