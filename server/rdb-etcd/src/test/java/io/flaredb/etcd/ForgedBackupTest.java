@@ -208,6 +208,13 @@ class ForgedBackupTest {
                 forgery(
                         KEY_SPACE,
                         "would overwrite",
+                        b -> { // in an older revision
+                            b.merge('s', state().setWriteStartMs(1).setWriteRevision(3));
+                            b.add('p', PendingWrite.newBuilder());
+                        }),
+                forgery(
+                        KEY_SPACE,
+                        "would overwrite",
                         b -> {
                             b.merge('s', pendingState());
                             b.add('p', PendingWrite.newBuilder());

@@ -235,12 +235,14 @@ public final class DataDirectory implements AutoCloseable {
     }
 
     /**
-     * Moves a staging directory to where it survives restarts. Only the operator deletes it.
+     * Moves a staging directory to where it survives restarts, and replaces the directory of the
+     * same name there.
      *
      * @return the new path, which ends in {@code name}
      */
     public Path quarantine(Path staging, String name) {
         Path target = path.resolve(QUARANTINE).resolve(name);
+        deleteSubdirectory(QUARANTINE + "/" + name);
         try {
             Files.createDirectories(path.resolve(QUARANTINE));
             return Files.move(staging, target);

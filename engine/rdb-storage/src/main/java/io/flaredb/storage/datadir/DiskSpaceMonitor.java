@@ -116,7 +116,8 @@ public final class DiskSpaceMonitor {
         return problem() == null && keepsReserveAfter(logHeadroomBytes());
     }
 
-    private long logHeadroomBytes() {
+    /** Returns the free space above the reserve that {@link #isAmple} requires. */
+    public long logHeadroomBytes() {
         return Math.min(LOG_HEADROOM_BYTES, directory.diskBytes() / LOG_HEADROOM_DIVISOR);
     }
 

@@ -292,18 +292,18 @@ public final class ReplicaStorage {
     }
 
     /**
-     * Saves a copy of a region's data for analysis, like {@link #export}.
+     * Saves a copy of a region's data for analysis, like {@link #export}. It replaces an earlier
+     * copy of the region.
      *
-     * @return the directory of the copy, which no other copy overwrites
+     * @return the directory of the copy
      * @throws NotWritableException unless the copy and a snapshot of the region both fit
      */
     public Path quarantine(RegionId region, KeyRange range, BooleanSupplier cancelled) {
-        checkSpaceFor(2 * approximateSizeBytes(range));
+        checkSpaceFor(2 * approximateSizeBytes(range) + space.logHeadroomBytes());
         Path files = staging("quarantine");
         try {
             export(region, range, files, cancelled);
-            String name = "region-%s-index-%d".formatted(region, log(region).lastIndex());
-            return engine.dataDirectory().quarantine(files, name);
+            return engine.dataDirectory().quarantine(files, "region-" + region);
         } finally {
             staging("quarantine"); // deletes an incomplete copy
         }
@@ -478,18 +478,40 @@ public final class ReplicaStorage {
     }
 
     /**
+     * Like {@link #requireSnapshot}, but also frees the disk space of the data, so that the
+     * snapshot need not fit beside it. Blocks during a compaction.
+     */
+    public void deleteDataAndRequireSnapshot(RegionId region, KeyRange range) {
+        requireSnapshot(region);
+        guard.disableRecovery();
+        WriteSet deletions = new WriteSet();
+        addDeletions(deletions, region, range);
+        commitReplacement(
+                region,
+                deletions,
+                Map.of(),
+                ApplyState.NONE.withBounds(applyState(region).bounds()));
+        flush();
+        ColumnFamily.replicated().forEach(family -> compact(family, region, range));
+    }
+
+    /**
      * Compacts the deleted ranges that are about to receive many files. Those files would otherwise
      * land on level 0, above the deleted data, and stall all writes.
      */
     private void compactBeforeIngest(RegionId region, KeyRange range, SnapshotFiles snapshot) {
         for (ColumnFamily family : ColumnFamily.replicated()) {
             if (snapshot.of(family).size() > MAX_UNCOMPACTED_INGEST_FILES) {
-                rocks.<@Nullable Void>use(database -> {
-                    database.compact(family, family.rangeOf(region, range));
-                    return null;
-                });
+                compact(family, region, range);
             }
         }
+    }
+
+    private void compact(ColumnFamily family, RegionId region, KeyRange range) {
+        rocks.<@Nullable Void>use(database -> {
+            database.compact(family, family.rangeOf(region, range));
+            return null;
+        });
     }
 
     private void ingest(SnapshotFiles snapshot) {

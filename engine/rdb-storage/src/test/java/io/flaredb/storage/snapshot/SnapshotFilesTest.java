@@ -301,6 +301,36 @@ class SnapshotFilesTest extends EngineFixture {
     }
 
     @Test
+    void quarantineKeepsOnlyTheLatestCopyOfARegion() {
+        apply(engine, 1, putting("b", "1"));
+        Path first = engine.replicas().quarantine(REGION, B_TO_D, () -> false);
+        apply(engine, 2, swapIn("c", "2"));
+        engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
+
+        assertThat(engine.replicas().quarantine(REGION, B_TO_D, () -> false)).isEqualTo(first);
+
+        reopen();
+        assertThat(first.resolve("cas-0.table")).isNotEmptyFile();
+    }
+
+    @Test
+    void deletingDataForASnapshotKeepsTheLogAndOtherRegions() {
+        apply(engine, 1, putting("b", "right"));
+        apply(other, 1, putting("a", "not mine"), putting("b", "wrong"));
+        other.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
+
+        other.replicas().deleteDataAndRequireSnapshot(REGION, B_TO_D);
+
+        other.close();
+        other = StorageEngine.open(otherDir, SMALL);
+        assertThat(other.replicas().isInstalling(REGION)).isTrue();
+        assertThat(other.replicas().log(REGION).lastIndex()).isOne();
+        assertThat(raw(other)).extracting(RawEntry::key).containsExactly(Bytes.utf8("a"));
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
+        assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("right"));
+    }
+
+    @Test
     void destroyDeletesDataLogAndMetadata() {
         engine.putRegion(REGION, METADATA);
         engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));

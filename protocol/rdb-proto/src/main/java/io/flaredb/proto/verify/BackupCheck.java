@@ -4,6 +4,7 @@ import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import java.util.Optional;
+import java.util.function.Consumer;
 
 /**
  * Verifies the part of a backup that only a server module can interpret. The client finds the
@@ -24,7 +25,12 @@ public interface BackupCheck {
         /** Checks the next entry in key order. */
         void add(BackupEntry entry);
 
-        /** Checks the entries against each other, after the last one. */
-        void finish();
+        /**
+         * Checks the entries against each other, after the last one.
+         *
+         * @return a check that depends on the last entries, if one is necessary. It receives the
+         *     entries of all namespaces in a second pass
+         */
+        Optional<Consumer<BackupEntry>> finish();
     }
 }

@@ -6,6 +6,7 @@ import com.google.common.primitives.ImmutableLongArray;
 import com.google.common.primitives.Longs;
 import com.google.protobuf.Int64Value;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.mvcc.ChangePosition;
@@ -24,6 +25,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -134,7 +136,7 @@ public final class EtcdBackupCheck implements BackupCheck {
         }
 
         @Override
-        public void finish() {
+        public Optional<Consumer<BackupEntry>> finish() {
             require(heads == 0, "an index of keys that does not match its changes");
             require(values == 0, "large values that do not match its changes");
             require(attachments == 0, "an index of leased keys that does not match its changes");
@@ -154,17 +156,24 @@ public final class EtcdBackupCheck implements BackupCheck {
             require(
                     MvccReader.hasPendingWrite(state) == (write != null),
                     "only a part of a pending write");
-            if (write != null) {
-                require(
-                        write.getLease() == state.getWriteLease()
-                                && (write.getLease() == 0
-                                        || endedLeases.build().contains(write.getLease())),
-                        "a pending deletion of a lease that has not ended");
-                require(
-                        lastChange.revision() != state.getWriteRevision()
-                                || lastChange.ordinal() < write.getOrdinal(),
-                        "a pending write that would overwrite a change");
+            if (write == null) {
+                return Optional.empty();
             }
+            require(
+                    write.getLease() == state.getWriteLease()
+                            && (write.getLease() == 0
+                                    || endedLeases.build().contains(write.getLease())),
+                    "a pending deletion of a lease that has not ended");
+            // Later revisions can follow a pending one, so its changes need not be the last.
+            long revision = state.getWriteRevision();
+            KeyRange unwritten =
+                    new KeyRange(
+                            layout.change(new ChangePosition(revision, write.getOrdinal())),
+                            layout.change(ChangePosition.startOf(revision + 1)));
+            return Optional.of(entry ->
+                    require(
+                            !unwritten.contains(Bytes.wrap(entry.getKey().toByteArray())),
+                            "a pending write that would overwrite a change"));
         }
 
         /** The hash is odd, so that no multiple of it is 0. */

@@ -20,6 +20,7 @@ import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.time.TaskScheduler;
@@ -119,9 +120,12 @@ public final class KeySpaceClient {
                 .toList();
     }
 
-    /** Returns whether this store has an inconsistent replica. */
+    /**
+     * Returns whether a replica on this store differs from the majority. Without a majority, all
+     * stores have a finding, and failing all their probes would cause an outage.
+     */
     public boolean isCorrupt() {
-        return !node.inconsistencies().isEmpty();
+        return node.inconsistencies().stream().anyMatch(Inconsistency::getRebuilding);
     }
 
     public EtcdRequestLimits limits() {

@@ -60,15 +60,14 @@ class CorruptAlarmTest {
                     .containsExactly(AlarmType.CORRUPT, AlarmType.CORRUPT);
             assertThat(maintenance.status(StatusRequest.getDefaultInstance()).getErrorsList())
                     .containsExactly("memberID:1 alarm:CORRUPT ", "memberID:2 alarm:CORRUPT ");
-            assertThat(fetch(space, "/health")).contains("ALARM CORRUPT");
-            assertThat(fetch(space, "/readyz")).contains("[-]data_corruption failed");
-            assertThat(fetch(space, "/livez")).isEqualToIgnoringNewLines("ok");
+            assertThat(fetch(space, "/readyz"))
+                    .as("without a majority")
+                    .isEqualToIgnoringNewLines("ok");
 
             setRawKey(second, null);
             assertThat(db.cluster().checkRegion(1).isConsistent()).isTrue();
 
             await().atMost(DEADLINE).until(() -> maintenance.alarm(list).getAlarmsCount() == 0);
-            assertThat(fetch(space, "/readyz")).isEqualToIgnoringNewLines("ok");
         }
     }
 

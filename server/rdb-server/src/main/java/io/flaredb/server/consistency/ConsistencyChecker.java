@@ -234,6 +234,9 @@ public final class ConsistencyChecker {
                                 : "its replica of region %s differs from %s, and no majority agrees; start any stopped"
                                         + " store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
                         .formatted(replica.id(), storesOf(outcome.differing()));
+        if (isMinority && !engine.replicas().hasAmpleSpace()) {
+            description += "; the store may need more free disk space for that";
+        }
         Inconsistency report =
                 Inconsistency.newBuilder()
                         .setRegionId(replica.id().value())

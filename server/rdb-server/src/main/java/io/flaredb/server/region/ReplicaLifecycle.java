@@ -21,7 +21,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -462,8 +461,12 @@ public final class ReplicaLifecycle implements AutoCloseable {
                 damaged,
                 () -> {
                     checkNotMerging(damaged); // it has applied more entries while it stopped
-                    quarantine(damaged);
-                    engine.replicas().requireSnapshot(damaged.id());
+                    if (tryQuarantine(damaged)) {
+                        engine.replicas().requireSnapshot(damaged.id());
+                    } else {
+                        engine.replicas()
+                                .deleteDataAndRequireSnapshot(damaged.id(), damaged.range());
+                    }
                 });
         RegionPeer empty = copyOf(damaged);
         empty.metadata().preferSnapshotsFrom(sources);
@@ -476,15 +479,18 @@ public final class ReplicaLifecycle implements AutoCloseable {
         }
     }
 
-    private void quarantine(RegionPeer damaged) {
+    /** Returns false if the copy has failed, usually for lack of disk space. */
+    private boolean tryQuarantine(RegionPeer damaged) {
         try {
             Path copy = engine.replicas().quarantine(damaged.id(), damaged.range(), () -> closed);
             log.warn(
                     "region {}: saved the differing data in {}; delete it after the analysis",
                     damaged.id(),
                     copy);
-        } catch (StorageException | CancellationException e) {
-            log.warn("region {}: cannot save the differing data: {}", damaged.id(), e.toString());
+            return true;
+        } catch (StorageException e) {
+            log.warn("region {}: cannot save the differing data: {}", damaged.id(), e.getMessage());
+            return false;
         }
     }
 

@@ -13,13 +13,15 @@ import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.verify.BackupCheck;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.ServiceLoader;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks that a chain can be restored and then served. It reads the merged entries once, with
- * bounded memory. The {@link BackupCheck}s on the class path take part. Not thread-safe.
+ * Checks that a chain can be restored and then served. It normally reads the merged entries once,
+ * with bounded memory. The {@link BackupCheck}s on the class path take part. Not thread-safe.
  */
 final class ChainVerifier {
     private final BackupChain chain;
@@ -29,6 +31,7 @@ final class ChainVerifier {
             ServiceLoader.load(BackupCheck.class, BackupCheck.class.getClassLoader()).stream()
                     .map(ServiceLoader.Provider::get)
                     .toList();
+    private final List<Consumer<BackupEntry>> secondPass = new ArrayList<>();
     private BackupCheck.@Nullable NamespaceCheck namespaceCheck;
 
     ChainVerifier(BackupChain chain) {
@@ -53,6 +56,22 @@ final class ChainVerifier {
         checkTotal("bytes of data", manifest.getDataBytes(), found.getDataBytes());
         if (!manifest.getNamespacesList().equals(found.getNamespacesList())) {
             throw corruptManifest("its list of key spaces does not match the files");
+        }
+        if (!secondPass.isEmpty()) {
+            runSecondPass();
+        }
+    }
+
+    private void runSecondPass() {
+        try (ChainReader entries = new ChainReader(chain)) {
+            while (entries.hasNext()) {
+                BackupEntry entry = entries.next();
+                if (entry.getExtension()) {
+                    secondPass.forEach(check -> check.accept(entry));
+                }
+            }
+        } catch (IllegalArgumentException e) {
+            throw corruptNamespace(e);
         }
     }
 
@@ -146,15 +165,19 @@ final class ChainVerifier {
     private void finishNamespace(ChainReader entries) {
         try {
             if (namespaceCheck != null) {
-                namespaceCheck.finish();
+                namespaceCheck.finish().ifPresent(secondPass::add);
             }
         } catch (IllegalArgumentException e) {
             entries.checkChecksums();
-            throw new CorruptionException(
-                    "backup %s is corrupt: %s"
-                            .formatted(chain.newest().storage().location(), e.getMessage()),
-                    e);
+            throw corruptNamespace(e);
         }
+    }
+
+    private CorruptionException corruptNamespace(IllegalArgumentException e) {
+        return new CorruptionException(
+                "backup %s is corrupt: %s"
+                        .formatted(chain.newest().storage().location(), e.getMessage()),
+                e);
     }
 
     private void checkTotal(String unit, long listed, long actual) {
