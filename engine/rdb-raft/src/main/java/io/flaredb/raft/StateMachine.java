@@ -52,6 +52,11 @@ public interface StateMachine<R> {
      */
     default void checkSnapshot(ApplyState snapshot) {}
 
+    /** Returns false while no other replica may copy the data. Called on any thread. */
+    default boolean allowsExport() {
+        return true;
+    }
+
     /**
      * Returns whether a restarted replica must regain its applied state even if the group has no
      * leader. That costs one write to the log's WAL per call of {@link #apply}.

@@ -154,10 +154,10 @@ final class ReplicaRepairTest {
 
         db.cluster().transferLeader(REGION, 1);
         db.cluster().forceRemovePeer(REGION, 2);
-        db.cluster().addPeer(REGION, 2);
+        db.cluster().forceRemovePeer(REGION, 3);
 
-        eventually().until(() -> db.cluster().checkRegion(REGION).isConsistent());
-        assertThat(running.keySet()).allMatch(this::hasCorrectValue);
+        assertThat(db.cluster().checkRegion(REGION).isConsistent()).isTrue();
+        eventually().until(() -> running.keySet().stream().allMatch(this::hasCorrectValue));
         eventually().until(() -> db.cluster().health().warnings(), List::isEmpty);
     }
 

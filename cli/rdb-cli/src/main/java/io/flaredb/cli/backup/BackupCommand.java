@@ -115,6 +115,7 @@ public final class BackupCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
+            warnIfReplicasDiffer(db);
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
                     base == null
@@ -129,6 +130,17 @@ public final class BackupCommand extends CommandGroup {
                 reportOmittedKeys(info, output);
             }
             return ExitCode.OK;
+        }
+
+        private void warnIfReplicasDiffer(FlareDb db) {
+            if (db.cluster().stores().stream()
+                    .flatMap(store -> store.stats().stream())
+                    .anyMatch(stats -> !stats.inconsistencies().isEmpty())) {
+                options.environment()
+                        .err()
+                        .println(
+                                "flaredb: warning: replicas differ, so this backup may have damaged data; keep the older backups, and run 'flaredb health'");
+            }
         }
 
         private BackupInfo create(FlareDb db, BackupOptions settings) {

@@ -93,7 +93,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
 
     private void run() {
         LOG.info(
-                "region {}: fetching a snapshot, because an install was interrupted or this store missed a split",
+                "region {}: fetching a snapshot, because the replica is damaged, its install was interrupted, or it missed a split",
                 region);
         try {
             while (!tryRestoreFromAnyPeer()) {

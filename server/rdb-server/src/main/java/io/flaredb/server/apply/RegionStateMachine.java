@@ -22,6 +22,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 
 /**
  * Adapts a region's {@link KvStateMachine} to its Raft group. It decodes log entries and handles
@@ -37,6 +38,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final RegionClock clock;
     private final SnapshotPins pins;
     private final InstallGate installGate;
+    private final BooleanSupplier isDisputed;
     private final Neighbors neighbors;
     private final Runnable onApplied;
     private final long lastIndexAtStart;
@@ -86,6 +88,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
      * @param clock follows the stored region time and the stamps in the log
+     * @param isDisputed tests whether the replica differs from another one without a majority
      */
     public RegionStateMachine(
             StorageEngine engine,
@@ -96,9 +99,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             RegionClock clock,
             SnapshotPins pins,
             InstallGate installGate,
+            BooleanSupplier isDisputed,
             Neighbors neighbors,
             Runnable onApplied) {
         this.onApplied = onApplied;
+        this.isDisputed = isDisputed;
         this.neighbors = neighbors;
         this.pins = pins;
         this.installGate = installGate;
@@ -171,6 +176,12 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     public void checkSnapshot(ApplyState snapshot) {
         installGate.check();
         engine.replicas().checkInstallable(kv.region(), kv.bounds(), snapshot);
+    }
+
+    /** A copy of a damaged replica would give it the majority in the next consistency check. */
+    @Override
+    public boolean allowsExport() {
+        return !isDisputed.getAsBoolean();
     }
 
     /** An extension's data can be saved from a replica that has lost its quorum. */

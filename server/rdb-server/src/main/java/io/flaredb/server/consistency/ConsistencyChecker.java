@@ -1,6 +1,7 @@
 package io.flaredb.server.consistency;
 
 import com.google.common.collect.Comparators;
+import com.google.common.collect.Maps;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
@@ -28,6 +29,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -113,7 +115,7 @@ public final class ConsistencyChecker {
     public void start(List<Inconsistency> previous) {
         previous.forEach(
                 each -> findings.put(new RegionId(each.getRegionId()), new Finding(0, each)));
-        published = previous;
+        publish();
         boolean isNew =
                 engine.regions().keySet().stream()
                         .allMatch(id -> engine.replicas().log(id).lastIndex() == 0);
@@ -272,6 +274,10 @@ public final class ConsistencyChecker {
     }
 
     private void publish() {
+        regions.setDisputed(
+                Set.copyOf(
+                        Maps.filterValues(findings, each -> !each.report().getRebuilding())
+                                .keySet()));
         published =
                 findings.values().stream()
                         .map(Finding::report)

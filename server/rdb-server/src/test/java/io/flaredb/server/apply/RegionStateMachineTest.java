@@ -91,6 +91,7 @@ class RegionStateMachineTest {
                 clock,
                 new SnapshotPins(engine, REGION, clock),
                 gate,
+                () -> false,
                 new NoNeighbors(),
                 () -> {});
     }

@@ -91,7 +91,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
     }
 
     @Test
-    void schedulersDoNotCopyAReplicaThatMayBeTheDamagedOne() {
+    void replicaThatMayBeTheDamagedOneIsNotCopied() {
         simulate(
                 4,
                 () -> {
@@ -111,7 +111,17 @@ class SimulatedScenariosTest extends SimulatedScenario {
                     assertThat(count("replicas have no majority")).isPositive();
                     assertThat(count("PeerAddition FINISHED") + count("replica rebuilt")).isZero();
 
+                    // Now the third replica needs a snapshot, and the damaged leader must not send
+                    // it.
+                    lead("a", leader.self().getStoreId());
+                    for (int i = 0; i < 3; i++) {
+                        put("a");
+                        complete(leader.group().snapshot());
+                    }
                     third.restart();
+                    cluster.world.run(60 * SECOND);
+                    assertThat(count("snapshot installed") + count("replica rebuilt")).isZero();
+
                     SimulationRun.awaitConvergence(cluster, List.of());
                     assertThat(cluster.stores)
                             .allMatch(store -> store.node().engine().get(Bytes.utf8("!")) == null);

@@ -155,7 +155,9 @@ final class SimulationRun {
         for (int stalledSeconds = 0; stalledSeconds < RECOVERY_SECONDS; ) {
             long before = progressOf(workloads);
             world.run(SECOND);
-            cluster.damage.resolveTie();
+            if (stalledSeconds == RECOVERY_SECONDS / 2) {
+                cluster.damage.resolveDispute();
+            }
             stalledSeconds = progressOf(workloads) > before ? 0 : stalledSeconds + 1;
             if (world.violation() != null) {
                 return;

@@ -57,25 +57,17 @@ public final class SilentDamage {
                         > 1;
     }
 
-    /** Acts as the operator if the replicas are divided evenly, so that no majority exists. */
-    public void resolveTie() {
+    /** Acts as the operator, if a store reports that the replicas differ without a majority. */
+    public void resolveDispute() {
         Bytes damaged = key;
-        if (damaged == null) {
-            return;
-        }
-        List<SimulatedStore> owners =
-                cluster.replicas().stream()
-                        .filter(each -> each.range().contains(damaged))
-                        .map(cluster::storeOf)
-                        .toList();
-        long intact =
-                owners.stream().filter(each -> each.node().engine().get(damaged) == null).count();
-        if (2 * intact == owners.size()
-                && owners.stream()
+        List<SimulatedStore> running =
+                cluster.stores.stream().filter(SimulatedStore::isUp).toList();
+        if (damaged != null
+                && running.stream()
                         .flatMap(each -> each.node().inconsistencies().stream())
                         .anyMatch(each -> !each.getRebuilding())) {
-            cluster.world.reached("operator resolves a tie");
-            owners.forEach(each -> write(each, damaged, null));
+            cluster.world.reached("operator resolves a dispute");
+            running.forEach(each -> write(each, damaged, null));
         }
     }
 

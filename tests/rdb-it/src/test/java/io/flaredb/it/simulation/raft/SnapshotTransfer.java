@@ -92,6 +92,7 @@ final class SnapshotTransfer {
                         : save();
         return saved.thenApply(unused -> {
             if (!group.isRunning()
+                    || !group.applier.machine.allowsExport()
                     || storage.isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");
