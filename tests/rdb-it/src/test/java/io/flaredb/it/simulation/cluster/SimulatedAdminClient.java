@@ -84,9 +84,14 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
                         .setRegionId(region.getId())
                         .setRegionEpoch(region.getEpoch())
                         .build();
-        RaftCommand check = new RaftCommand.ComputeHash(process.random().nextLong());
+        // As in RegionService, the leader chooses the ID, so a duplicated request is another check.
         return call(
-                "startCheck", leaderStoreId, node -> node.router().leader(context).propose(check));
+                "startCheck",
+                leaderStoreId,
+                node ->
+                        node.router()
+                                .leader(context)
+                                .propose(new RaftCommand.ComputeHash(process.random().nextLong())));
     }
 
     @Override
