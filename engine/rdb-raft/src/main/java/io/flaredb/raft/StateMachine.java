@@ -52,7 +52,10 @@ public interface StateMachine<R> {
      */
     default void checkSnapshot(ApplyState snapshot) {}
 
-    /** Returns false while no other replica may copy the data. Called on any thread. */
+    /**
+     * Returns false while only a replica without valid data may copy the data. Called on any
+     * thread.
+     */
     default boolean allowsExport() {
         return true;
     }

@@ -284,9 +284,9 @@ record StoreRuntime(
      * @param inconsistencies the findings that the store's previous process has reported
      */
     void start(List<Inconsistency> inconsistencies) {
-        consistency.start(inconsistencies);
         expiry.start();
         regions.startAll(this::onRegionsChanged);
+        consistency.start(inconsistencies);
         changes.loop.repeat(Duration.ofSeconds(1), lifecycle::followLog); // if an event has failed
         rangeChanges.start();
         heartbeats.start(heartbeatTask);

@@ -160,6 +160,7 @@ public final class SnapshotFetcher implements AutoCloseable {
                             .setRegionId(region.value())
                             .setPeerId(from.peerId())
                             .setMinIndex(minIndex)
+                            .setRecovering(expectedMeta == null)
                             .build(),
                     receiver);
         } catch (RemotingException | NotWritableException e) {

@@ -178,7 +178,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             transfer.fail(Status.NOT_FOUND.withDescription("the replica is not on this store"));
             return;
         }
-        if (!group.machine().allowsExport()) {
+        if (!request.getRecovering() && !group.machine().allowsExport()) {
             transfer.fail(
                     Status.FAILED_PRECONDITION.withDescription(
                             "the replica may be damaged; see 'flaredb health'"));

@@ -88,7 +88,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
      * @param clock follows the stored region time and the stamps in the log
-     * @param isDisputed tests whether the replica differs from another one without a majority
+     * @param isDisputed tests whether the replica may be damaged
      */
     public RegionStateMachine(
             StorageEngine engine,

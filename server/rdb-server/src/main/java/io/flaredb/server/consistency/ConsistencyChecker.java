@@ -1,7 +1,6 @@
 package io.flaredb.server.consistency;
 
 import com.google.common.collect.Comparators;
-import com.google.common.collect.Maps;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
@@ -29,7 +28,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -58,7 +56,7 @@ public final class ConsistencyChecker {
     /** The placement driver's limit. */
     private static final int MAX_REPORTED_FINDINGS = 64;
 
-    private static final int MAX_NAMED_STORES = 5;
+    private static final int MAX_NAMED_STORES = 8;
 
     private final ControlLoop loop;
     private final StorageEngine engine;
@@ -105,23 +103,28 @@ public final class ConsistencyChecker {
                             "result",
                             verdict.name().toLowerCase(Locale.ROOT)));
         }
+        if (engine.regions().keySet().stream()
+                .allMatch(id -> engine.replicas().log(id).lastIndex() == 0)) {
+            verified.add(KeyRange.ALL, loop.scheduler().nanoTime()); // a new store has no data
+        }
     }
 
     /**
-     * Starts the checks. Call it from any thread, before the replicas start.
+     * Starts the checks. Call it from any thread, after the replicas have started.
      *
      * @param previous the findings that the store's previous process has reported
      */
     public void start(List<Inconsistency> previous) {
-        previous.forEach(
-                each -> findings.put(new RegionId(each.getRegionId()), new Finding(0, each)));
-        publish();
-        boolean isNew =
-                engine.regions().keySet().stream()
-                        .allMatch(id -> engine.replicas().log(id).lastIndex() == 0);
-        if (isNew) {
-            verified.add(KeyRange.ALL, loop.scheduler().nanoTime());
+        for (Inconsistency report : previous) {
+            RegionPeer replica = regions.find(new RegionId(report.getRegionId()));
+            if (replica != null) {
+                findings.put(replica.id(), new Finding(0, report));
+                if (!report.getRebuilding()) {
+                    replica.setDifferingStores(report.getDifferingStoreIdsList());
+                }
+            }
         }
+        publish();
         regions.observeChecksums((replica, result) -> loop.execute(() -> compare(replica, result)));
         loop.schedule(REQUEST_INTERVAL, this::checkNextReplica);
     }
@@ -213,6 +216,7 @@ public final class ConsistencyChecker {
         }
         if (outcome.verdict() == Verdict.CONSISTENT) {
             verified.add(own.range(), loop.scheduler().nanoTime());
+            replica.setDifferingStores(List.of());
             if (findings.remove(replica.id()) != null) {
                 log.info("region {}: the replica agrees with the majority again", replica.id());
                 publish();
@@ -230,12 +234,19 @@ public final class ConsistencyChecker {
 
     private void onDifference(RegionPeer replica, long index, Outcome outcome) {
         boolean isMinority = outcome.verdict() == Verdict.MINORITY;
+        List<Long> differing =
+                outcome.differing().stream()
+                        .map(Peer::getStoreId)
+                        .sorted()
+                        .limit(MAX_NAMED_STORES)
+                        .toList();
+        replica.setDifferingStores(differing);
         String description =
                 (isMinority
                                 ? "its replica of region %s differs from the majority (%s), and is being rebuilt from it"
                                 : "its replica of region %s differs from %s, and no majority agrees; start any stopped"
                                         + " store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
-                        .formatted(replica.id(), storesOf(outcome.differing()));
+                        .formatted(replica.id(), describe(differing));
         if (isMinority && !engine.replicas().hasAmpleSpace()) {
             description += "; the store may need more free disk space for that";
         }
@@ -244,6 +255,7 @@ public final class ConsistencyChecker {
                         .setRegionId(replica.id().value())
                         .setDescription(description)
                         .setRebuilding(isMinority)
+                        .addAllDifferingStoreIds(differing)
                         .build();
         Finding known = findings.put(replica.id(), new Finding(index, report));
         if (known == null || !known.report().equals(report)) {
@@ -264,20 +276,13 @@ public final class ConsistencyChecker {
         }
     }
 
-    private static String storesOf(List<Peer> peers) {
-        return peers.stream()
-                .map(Peer::getStoreId)
-                .sorted()
-                .limit(MAX_NAMED_STORES)
+    private static String describe(List<Long> storeIds) {
+        return storeIds.stream()
                 .map(Long::toUnsignedString)
-                .collect(Collectors.joining(", ", peers.size() == 1 ? "store " : "stores ", ""));
+                .collect(Collectors.joining(", ", storeIds.size() == 1 ? "store " : "stores ", ""));
     }
 
     private void publish() {
-        regions.setDisputed(
-                Set.copyOf(
-                        Maps.filterValues(findings, each -> !each.report().getRebuilding())
-                                .keySet()));
         published =
                 findings.values().stream()
                         .map(Finding::report)

@@ -79,8 +79,6 @@ public final class PeerRegistry {
     private volatile BiConsumer<RegionPeer, ChecksumResults.Result> onChecksum =
             (peer, result) -> {};
 
-    private volatile Set<RegionId> disputed = Set.of();
-
     /** Makes a split atomic for overlap checks. */
     private final Object splitLock = new Object();
 
@@ -195,11 +193,6 @@ public final class PeerRegistry {
     /** Sets the receiver of the checksums that the replicas compute. It must not block. */
     public void observeChecksums(BiConsumer<RegionPeer, ChecksumResults.Result> observer) {
         onChecksum = observer;
-    }
-
-    /** Sets the regions whose replicas differ without a majority. They send no snapshots. */
-    public void setDisputed(Set<RegionId> ids) {
-        disputed = ids;
     }
 
     /** Returns all replicas. */
@@ -386,7 +379,7 @@ public final class PeerRegistry {
                         peer.clock(),
                         peer.pins(),
                         installGate,
-                        () -> disputed.contains(peer.id()),
+                        peer::isDisputed,
                         new LocalNeighbors(peer),
                         loop::signal);
         peer.checksums().setListener(result -> onChecksum.accept(peer, result));

@@ -58,6 +58,7 @@ public final class RegionPeer {
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
+    private volatile List<Long> differingStoreIds = List.of();
     private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
 
@@ -232,6 +233,22 @@ public final class RegionPeer {
                             ? result
                             : CompletableFuture.failedFuture(new ConsistencyCheckException(reason));
                 });
+    }
+
+    /** Records the stores that contradict this replica. Empty if a majority has confirmed it. */
+    public void setDifferingStores(List<Long> storeIds) {
+        differingStoreIds = storeIds;
+    }
+
+    /**
+     * Returns whether a voter contradicts this replica. A voter's removal ends its objection as
+     * soon as it is in the log, because committing it may need a snapshot of this replica.
+     */
+    public boolean isDisputed() {
+        List<Long> differing = differingStoreIds;
+        return !differing.isEmpty()
+                && query(RaftGroup::voters, metadata.peers()).stream()
+                        .anyMatch(voter -> differing.contains(voter.storeId()));
     }
 
     /** Returns this replica's view of its Raft group. */

@@ -121,10 +121,21 @@ class SimulatedScenariosTest extends SimulatedScenario {
                     third.restart();
                     cluster.world.run(60 * SECOND);
                     assertThat(count("snapshot installed") + count("replica rebuilt")).isZero();
+                    assertThatThrownBy(() -> complete(split("m"))).hasMessageContaining("differ");
+
+                    // The operator decides. The removal can commit only after that snapshot.
+                    removePeer(
+                            "a",
+                            cluster.replicas().stream()
+                                    .map(cluster::storeOf)
+                                    .filter(store ->
+                                            store != third && store != cluster.storeOf(leader))
+                                    .findFirst()
+                                    .orElseThrow()
+                                    .id());
 
                     SimulationRun.awaitConvergence(cluster, List.of());
-                    assertThat(cluster.stores)
-                            .allMatch(store -> store.node().engine().get(Bytes.utf8("!")) == null);
+                    assertThat(count("operator resolves a dispute")).isZero();
                 });
     }
 

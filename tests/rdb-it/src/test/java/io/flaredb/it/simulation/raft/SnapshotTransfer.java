@@ -85,14 +85,14 @@ final class SnapshotTransfer {
                 index, group.log.termAt(index), group.log.configurationAt(index).voters());
     }
 
-    private CompletableFuture<Export> export(long minIndex) {
+    private CompletableFuture<Export> export(long minIndex, boolean recovering) {
         CompletableFuture<?> saved =
                 group.log.snapshot().index() >= minIndex
                         ? CompletableFuture.completedFuture(null)
                         : save();
         return saved.thenApply(unused -> {
             if (!group.isRunning()
-                    || !group.applier.machine.allowsExport()
+                    || (!recovering && !group.applier.machine.allowsExport())
                     || storage.isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");
@@ -115,7 +115,10 @@ final class SnapshotTransfer {
                                         group.host.shared.settings().maxDownloadNanos()),
                                 task);
         return group.host
-                .call(group.region(), from, source -> source.snapshots.export(minIndex))
+                .call(
+                        group.region(),
+                        from,
+                        source -> source.snapshots.export(minIndex, !group.isRunning()))
                 .thenApply(this::check)
                 .thenApplyAsync(this::check, download)
                 .whenComplete((unused, failure) -> world.checkExpected(failure));
