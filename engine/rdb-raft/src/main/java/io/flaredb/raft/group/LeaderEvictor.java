@@ -35,8 +35,13 @@ final class LeaderEvictor {
     /** Starts the transfers that are due. Call it every {@link #INTERVAL_MILLIS}. */
     void check(Diagnosis diagnosis, Collection<JRaftGroup<?>> groups) {
         checks++;
-        if (!diagnosis.unreachable()) {
-            groups.forEach(group -> group.additions().setSuspended(false));
+        for (JRaftGroup<?> group : groups) {
+            // Without a snapshot, a new peer would block all other changes of its group.
+            if (!group.machine().allowsExport()) {
+                group.additions().setSuspended(true);
+            } else if (!diagnosis.unreachable()) {
+                group.additions().setSuspended(false);
+            }
         }
         if (!diagnosis.isImpaired()) {
             attempts.clear();
@@ -73,7 +78,9 @@ final class LeaderEvictor {
             return;
         }
         // A new peer cannot fetch its snapshot from an unreachable leader.
-        group.additions().setSuspended(diagnosis.unreachable());
+        if (diagnosis.unreachable()) {
+            group.additions().setSuspended(true);
+        }
         if (group.additions().isPending()) {
             return; // JRaft would reject the transfer.
         }

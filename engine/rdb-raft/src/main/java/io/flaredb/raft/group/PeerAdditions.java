@@ -27,7 +27,7 @@ final class PeerAdditions {
                     new NotCaughtUpException(
                             "peer "
                                     + peer
-                                    + " cannot catch up because the leader is unreachable or stopping"));
+                                    + " cannot catch up because the leader is unreachable, stopping or inconsistent"));
         }
         Long store = peer.storeId();
         CompletableFuture<Void> added = change.get();

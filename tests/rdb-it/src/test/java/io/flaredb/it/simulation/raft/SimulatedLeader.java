@@ -132,7 +132,7 @@ final class SimulatedLeader {
             group.follow(log.term(), null);
             return;
         }
-        if (joining != null && !isAlive(joining)) {
+        if (joining != null && (!isAlive(joining) || !group.applier.machine.allowsExport())) {
             followers.remove(joining);
             joining = null;
             endChange(new NotCaughtUpException("the peer does not respond"));
