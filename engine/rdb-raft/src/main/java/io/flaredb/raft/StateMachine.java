@@ -53,7 +53,7 @@ public interface StateMachine<R> {
     default void checkSnapshot(ApplyState snapshot) {}
 
     /**
-     * Returns false while only a replica without valid data may copy the data. Called on any
+     * Returns false while the data may be copied only to regain a lost quorum. Called on any
      * thread.
      */
     default boolean allowsExport() {

@@ -285,8 +285,7 @@ record StoreRuntime(
      */
     void start(List<Inconsistency> inconsistencies) {
         expiry.start();
-        regions.startAll(this::onRegionsChanged);
-        consistency.start(inconsistencies);
+        regions.startAll(() -> consistency.start(inconsistencies), this::onRegionsChanged);
         changes.loop.repeat(Duration.ofSeconds(1), lifecycle::followLog); // if an event has failed
         rangeChanges.start();
         heartbeats.start(heartbeatTask);

@@ -53,6 +53,9 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     private static final int MAX_QUEUED_REQUESTS = 256;
     private static final long IDLE_SECONDS = 30;
     private static final long SNAPSHOT_TIMEOUT_SECONDS = 30;
+    private static final Status MAY_BE_DAMAGED =
+            Status.FAILED_PRECONDITION.withDescription(
+                    "the replica may be damaged; see 'flaredb health'");
 
     /**
      * The maximum time for which a receiver may accept no data. A stalled transfer occupies one of
@@ -178,10 +181,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             transfer.fail(Status.NOT_FOUND.withDescription("the replica is not on this store"));
             return;
         }
-        if (!request.getRecovering() && !group.machine().allowsExport()) {
-            transfer.fail(
-                    Status.FAILED_PRECONDITION.withDescription(
-                            "the replica may be damaged; see 'flaredb health'"));
+        if (!mayExport(group, request)) {
+            transfer.fail(MAY_BE_DAMAGED);
             return;
         }
         byte[] encodedMeta = findOrTakeSnapshot(group, request.getMinIndex());
@@ -228,10 +229,21 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                     FailPoint.HALF_SENT.reached();
                 }
             }
-            transfer.finish();
+            if (mayExport(group, request)) {
+                transfer.finish();
+            } else {
+                transfer.fail(MAY_BE_DAMAGED);
+            }
         } finally {
             ReceivedSnapshot.delete(directory);
         }
+    }
+
+    /**
+     * A recovering replica does not vote, so a group may be unable to elect a leader without it.
+     */
+    private static boolean mayExport(ExportableReplica group, FetchRegionRequest request) {
+        return group.machine().allowsExport() || (request.getRecovering() && group.hasLostQuorum());
     }
 
     private static long sizeBytes(List<Path> files) throws IOException {

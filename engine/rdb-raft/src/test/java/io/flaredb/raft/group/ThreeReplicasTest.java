@@ -343,4 +343,31 @@ class ThreeReplicasTest {
                         .thenCompose(unused -> leader.addPeer(joining.self())));
         awaitSameContents(1, 2, 3, 4);
     }
+
+    @Test
+    void leaderThatMayNotBeCopiedAbortsAPeerAdditionSoThatAPeerCanBeRemoved() {
+        startThree();
+        cluster.pinLeader();
+        cluster.putMany("k", 300, "v");
+        cluster.compactLogs();
+        JRaftGroup<Long> leader = cluster.leader();
+        TestStore store = cluster.store(leader.self().storeId());
+        store.machine(TestCluster.REGION).allowsExport = false;
+        cluster.setElectionTimeout(Duration.ofSeconds(2));
+        JRaftGroup<Long> joining =
+                cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
+        CompletableFuture<Void> added = leader.addPeer(joining.self());
+
+        store.host.adaptTo(new ServerCondition(new ClusterClock()));
+
+        await().atMost(TestCluster.DEADLINE).until(added::isDone);
+        assertThat(added).isCompletedExceptionally();
+        assertThat(cluster.contents(4)).isEmpty();
+
+        long removed = leader.self().storeId() % 3 + 1;
+        changeWithRetry(current -> current.removePeer(TestCluster.peer(removed)));
+        store.machine(TestCluster.REGION).allowsExport = true;
+        changeWithRetry(current -> current.addPeer(joining.self()));
+        awaitSameContents(leader.self().storeId(), 4);
+    }
 }

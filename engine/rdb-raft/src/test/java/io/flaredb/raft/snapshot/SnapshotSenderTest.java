@@ -29,8 +29,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Verifies that every snapshot request terminates, because the receiver has no timeout. */
 class SnapshotSenderTest {
@@ -103,7 +107,7 @@ class SnapshotSenderTest {
     }
 
     /** A replica that has stopped and therefore cannot take a new snapshot. */
-    private record StoppedReplica(RegionId region, StateMachine<?> machine)
+    private record StoppedReplica(RegionId region, StateMachine<?> machine, boolean hasLostQuorum)
             implements ExportableReplica {
         @Override
         public CompletableFuture<Void> snapshot() {
@@ -112,6 +116,10 @@ class SnapshotSenderTest {
     }
 
     private static ExportableReplica replica() {
+        return replica(() -> true, false);
+    }
+
+    private static ExportableReplica replica(BooleanSupplier allowsExport, boolean hasLostQuorum) {
         StateMachine<Long> machine =
                 new StateMachine<>() {
                     @Override
@@ -123,16 +131,26 @@ class SnapshotSenderTest {
                     public KeyRange range() {
                         return KeyRange.ALL;
                     }
+
+                    @Override
+                    public boolean allowsExport() {
+                        return allowsExport.getAsBoolean();
+                    }
                 };
-        return new StoppedReplica(TestCluster.REGION, machine);
+        return new StoppedReplica(TestCluster.REGION, machine, hasLostQuorum);
     }
 
     private Status requestSnapshot(SnapshotSender.ReplicaLookup groups) {
+        return requestSnapshot(REQUEST, groups);
+    }
+
+    private Status requestSnapshot(
+            FetchRegionRequest request, SnapshotSender.ReplicaLookup groups) {
         StatusObserver observer = new StatusObserver(true);
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
                 SnapshotSender snapshotSender =
                         new SnapshotSender(OPTIONS, engine.replicas(), groups, fatal::add)) {
-            snapshotSender.send(REQUEST, observer);
+            snapshotSender.send(request, observer);
             await().atMost(TestCluster.DEADLINE).until(observer.status::isDone);
         }
         return observer.status.join();
@@ -203,6 +221,36 @@ class SnapshotSenderTest {
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.NOT_FOUND);
         assertThat(status.getDescription()).isEqualTo("the replica was removed");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "false, false, FAILED_PRECONDITION",
+        "false, true, FAILED_PRECONDITION",
+        "true, false, FAILED_PRECONDITION",
+        "true, true, OK"
+    })
+    void replicaThatMayBeDamagedIsCopiedOnlyToRegainAQuorum(
+            boolean recovering, boolean hasLostQuorum, Status.Code expected) {
+        saveSnapshotMetadata();
+        ExportableReplica source = replica(() -> false, hasLostQuorum);
+
+        Status status =
+                requestSnapshot(
+                        REQUEST.toBuilder().setRecovering(recovering).build(),
+                        (region, self) -> source);
+
+        assertThat(status.getCode()).isEqualTo(expected);
+    }
+
+    @Test
+    void failsATransferIfTheDamageIsFoundMeanwhile() {
+        saveSnapshotMetadata();
+        AtomicBoolean allowsExport = new AtomicBoolean(true);
+        ExportableReplica source = replica(() -> allowsExport.getAndSet(false), false);
+
+        assertThat(requestSnapshot((region, self) -> source).getDescription())
+                .contains("may be damaged");
     }
 
     @Test

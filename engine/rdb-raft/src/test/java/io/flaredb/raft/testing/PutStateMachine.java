@@ -24,6 +24,7 @@ public final class PutStateMachine implements StateMachine<Long> {
     volatile byte[] receivedMetadata = new byte[0];
     public volatile List<RaftPeer> lastKnownPeers = List.of();
     public volatile boolean failOnInstall;
+    public volatile boolean allowsExport = true;
 
     /** A test holds this lock to block {@link #apply}. */
     public final Lock applyLock = new ReentrantLock();
@@ -89,5 +90,10 @@ public final class PutStateMachine implements StateMachine<Long> {
             throw new IllegalStateException("thrown by this test");
         }
         receivedMetadata = received;
+    }
+
+    @Override
+    public boolean allowsExport() {
+        return allowsExport;
     }
 }

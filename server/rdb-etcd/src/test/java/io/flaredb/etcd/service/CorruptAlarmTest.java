@@ -3,6 +3,7 @@ package io.flaredb.etcd.service;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.TestKeySpace;
@@ -10,6 +11,7 @@ import io.flaredb.etcd.proto.AlarmMember;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
+import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.InitialRegions;
@@ -19,10 +21,12 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -38,7 +42,7 @@ class CorruptAlarmTest {
     @Test
     void alarmIsActiveUntilTheReplicasAgree() throws Exception {
         try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
-                StoreServer second = startStore(space);
+                StoreServer second = startStore(space, "second");
                 FlareDb db = space.connectNative()) {
             var maintenance = MaintenanceGrpc.newBlockingStub(space.channel());
             AlarmRequest list = AlarmRequest.getDefaultInstance();
@@ -71,9 +75,46 @@ class CorruptAlarmTest {
         }
     }
 
-    private StoreServer startStore(TestKeySpace space) {
+    @Test
+    void probesFailOnlyWhileTheNodeRebuildsItsReplica() throws Exception {
+        try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
+                StoreServer second = startStore(space, "second");
+                StoreServer third = startStore(space, "third");
+                FlareDb db = space.connectNative()) {
+            space.kv()
+                    .range(RangeRequest.newBuilder().setKey(ByteString.copyFromUtf8("k")).build());
+            db.cluster().addPeer(1, 2);
+            db.cluster().addPeer(1, 3);
+            // A store cannot export a snapshot while a file has the name of its staging directory.
+            List<Path> obstacles = List.of(blockStaging(second), blockStaging(third));
+            setRawKey(space.cluster().store(), new byte[1]);
+
+            assertThat(db.cluster().checkRegion(1).isConsistent()).isFalse();
+
+            await().atMost(DEADLINE).until(() -> fetch(space, "/health").contains("ALARM CORRUPT"));
+            assertThat(fetch(space, "/readyz/data_corruption"))
+                    .contains("alarm activated: CORRUPT");
+
+            for (Path obstacle : obstacles) {
+                Files.delete(obstacle);
+            }
+            await().atMost(DEADLINE)
+                    .until(() -> {
+                        db.cluster().checkRegion(1);
+                        return fetch(space, "/readyz").strip().equals("ok");
+                    });
+        }
+    }
+
+    private static Path blockStaging(StoreServer store) throws IOException {
+        Path staging = store.node().engine().replicas().staging("any").getParent();
+        Files.move(staging, staging.resolveSibling("moved"));
+        return Files.createFile(staging);
+    }
+
+    private StoreServer startStore(TestKeySpace space, String name) {
         return StoreServer.start(
-                directory.resolve("second"),
+                directory.resolve(name),
                 new HostAndPort("127.0.0.1", 0),
                 List.of(space.cluster().address()),
                 StoreOptions.defaults()

@@ -147,14 +147,16 @@ final class ClusterObserver {
     /**
      * Returns the regions whose replicas differ without a majority. A step could delete the correct
      * replica, or give a wrong one the majority by copying it. These regions therefore appear to
-     * have no leader, which excludes them from all steps.
+     * have no leader, which excludes them from all steps. A store that is down cannot withdraw its
+     * finding, and the other stores report their own.
      */
-    private static Set<Long> disputedRegionIds(ClusterState state) {
+    private Set<Long> disputedRegionIds(ClusterState state) {
         Set<Long> disputed = new HashSet<>();
         for (StoreRecord store : state.stores().values()) {
             for (Inconsistency finding : store.stats().getInconsistenciesList()) {
                 RegionRoute route = state.regions().find(finding.getRegionId());
                 if (!finding.getRebuilding()
+                        && store(state, store.id()).liveness() != Liveness.DOWN
                         && route != null
                         && route.getRegion().getPeersList().stream()
                                 .anyMatch(peer -> peer.getStoreId() == store.id())) {

@@ -64,11 +64,7 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
 
     final void checkCanChange() {
         checkNotMerging(region);
-        if (region.isDisputed()) { // the new region would not know that, and would send snapshots
-            throw new ChangeRejectedException(
-                    "the replicas of region " + region.id() + " differ; see 'flaredb health'",
-                    null);
-        }
+        region.checkNotDisputed();
         region.checkNotRestoring();
         region.space().checkSpaceForData();
     }

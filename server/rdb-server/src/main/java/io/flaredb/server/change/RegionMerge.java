@@ -156,6 +156,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         if (!storesOf(descriptor).equals(storesOf(right))) {
             throw notOnSameStores();
         }
+        source.checkNotDisputed();
         source.checkNotRestoring();
         if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
             throw RegionErrors.serverIsBusy();

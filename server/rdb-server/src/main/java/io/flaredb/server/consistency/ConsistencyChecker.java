@@ -110,7 +110,7 @@ public final class ConsistencyChecker {
     }
 
     /**
-     * Starts the checks. Call it from any thread, after the replicas have started.
+     * Starts the checks. Call it from any thread, before the registered replicas start.
      *
      * @param previous the findings that the store's previous process has reported
      */

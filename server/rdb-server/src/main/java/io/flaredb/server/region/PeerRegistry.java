@@ -118,12 +118,15 @@ public final class PeerRegistry {
     /**
      * Starts the stored replicas, and completes any interrupted removals. Blocks.
      *
+     * @param onRegistered runs when the replicas can be found, before any has started
      * @param onLoop from now on, receives the replicas that have changed
      */
-    public void startAll(Consumer<List<RegionPeer>> onLoop) {
+    public void startAll(Runnable onRegistered, Consumer<List<RegionPeer>> onLoop) {
         startup = new CompletableFuture<>();
         try {
-            startStored();
+            registerStored();
+            onRegistered.run();
+            List.copyOf(peers.values()).forEach(this::start);
             listener = onLoop;
             reportChanges.run();
         } finally {
@@ -136,8 +139,8 @@ public final class PeerRegistry {
         return startup;
     }
 
-    private void startStored() {
-        // All replicas are registered first, because a replayed split or merge involves two.
+    /** All replicas are registered first, because a replayed split or merge involves two. */
+    private void registerStored() {
         new HashMap<>(engine.regions())
                 .forEach((id, stored) -> {
                     Region descriptor = RegionDescriptors.parse(id, stored);
@@ -154,7 +157,6 @@ public final class PeerRegistry {
                         peers.put(id, stopped);
                     }
                 });
-        List.copyOf(peers.values()).forEach(this::start);
     }
 
     private boolean isUnflushedChild(RegionId id, Region descriptor) {

@@ -21,6 +21,7 @@ import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.traffic.RequestCounts;
@@ -241,14 +242,29 @@ public final class RegionPeer {
     }
 
     /**
-     * Returns whether a voter contradicts this replica. A voter's removal ends its objection as
-     * soon as it is in the log, because committing it may need a snapshot of this replica.
+     * Returns whether a peer contradicts this replica. It is false while this leader removes such a
+     * peer, because the removal may need a snapshot of this replica to commit.
      */
     public boolean isDisputed() {
         List<Long> differing = differingStoreIds;
-        return !differing.isEmpty()
-                && query(RaftGroup::voters, metadata.peers()).stream()
-                        .anyMatch(voter -> differing.contains(voter.storeId()));
+        if (differing.isEmpty()) {
+            return false;
+        }
+        List<RaftPeer> opponents =
+                descriptor().getPeersList().stream()
+                        .filter(peer -> differing.contains(peer.getStoreId()))
+                        .map(RegionDescriptors::raftPeer)
+                        .toList();
+        return !opponents.isEmpty()
+                && (!isElected() || query(RaftGroup::voters, opponents).containsAll(opponents));
+    }
+
+    /** Rejects a split or merge, whose result would forget the dispute and send snapshots. */
+    public void checkNotDisputed() {
+        if (isDisputed()) {
+            throw new ChangeRejectedException(
+                    "the replicas of region " + id + " differ; see 'flaredb health'", null);
+        }
     }
 
     /** Returns this replica's view of its Raft group. */

@@ -182,6 +182,9 @@ class NodeRestartIT {
                     .contains("store " + currentId + " cannot rejoin", "older copy");
             assertThat(cluster.cli().run("health").stdout())
                     .contains("degraded", "acknowledged writes that the cluster has lost");
+            String backup = directory.resolve("backup").toString();
+            assertThat(cluster.cli().run("backup", "create", backup).stderr())
+                    .contains("warning: replicas differ");
         }
     }
 

@@ -7,8 +7,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
-import io.flaredb.it.simulation.cluster.SimulatedStore;
-import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
@@ -87,55 +85,6 @@ class SimulatedScenariosTest extends SimulatedScenario {
 
                     assertThat(split).isCompletedExceptionally();
                     protect("a");
-                });
-    }
-
-    @Test
-    void replicaThatMayBeTheDamagedOneIsNotCopied() {
-        simulate(
-                4,
-                () -> {
-                    pauseSchedulers();
-                    RegionPeer leader = leaderOf("a");
-                    SimulatedStore third =
-                            cluster.replicas().stream()
-                                    .filter(each -> each != leader)
-                                    .map(cluster::storeOf)
-                                    .findFirst()
-                                    .orElseThrow();
-                    third.crash(Long.MAX_VALUE / 2);
-                    cluster.damage.inject(leader);
-                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
-
-                    cluster.world.run(600 * SECOND);
-                    assertThat(count("replicas have no majority")).isPositive();
-                    assertThat(count("PeerAddition FINISHED") + count("replica rebuilt")).isZero();
-
-                    // Now the third replica needs a snapshot, and the damaged leader must not send
-                    // it.
-                    lead("a", leader.self().getStoreId());
-                    for (int i = 0; i < 3; i++) {
-                        put("a");
-                        complete(leader.group().snapshot());
-                    }
-                    third.restart();
-                    cluster.world.run(60 * SECOND);
-                    assertThat(count("snapshot installed") + count("replica rebuilt")).isZero();
-                    assertThatThrownBy(() -> complete(split("m"))).hasMessageContaining("differ");
-
-                    // The operator decides. The removal can commit only after that snapshot.
-                    removePeer(
-                            "a",
-                            cluster.replicas().stream()
-                                    .map(cluster::storeOf)
-                                    .filter(store ->
-                                            store != third && store != cluster.storeOf(leader))
-                                    .findFirst()
-                                    .orElseThrow()
-                                    .id());
-
-                    SimulationRun.awaitConvergence(cluster, List.of());
-                    assertThat(count("operator resolves a dispute")).isZero();
                 });
     }
 

@@ -92,7 +92,8 @@ final class SnapshotTransfer {
                         : save();
         return saved.thenApply(unused -> {
             if (!group.isRunning()
-                    || (!recovering && !group.applier.machine.allowsExport())
+                    || !(group.applier.machine.allowsExport()
+                            || (recovering && group.hasLostQuorum()))
                     || storage.isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");

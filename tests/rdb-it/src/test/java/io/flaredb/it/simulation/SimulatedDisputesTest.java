@@ -1,0 +1,167 @@
+package io.flaredb.it.simulation;
+
+import static io.flaredb.it.simulation.world.World.SECOND;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.it.simulation.cluster.SimulatedStore;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Replicas that differ while no majority agrees. */
+class SimulatedDisputesTest extends SimulatedScenario {
+    private static final long FOREVER = Long.MAX_VALUE / 2;
+
+    private List<SimulatedStore> followersOf(RegionPeer leader) {
+        return leader.descriptor().getPeersList().stream()
+                .filter(peer -> !peer.equals(leader.self()))
+                .map(peer -> cluster.store(peer.getStoreId()))
+                .toList();
+    }
+
+    private void damage(SimulatedStore store, String key) {
+        RegionId region = leaderOf(key).id();
+        store.replicas().stream()
+                .filter(replica -> replica.id().equals(region))
+                .forEach(cluster.damage::inject);
+    }
+
+    private void awaitDispute(String key) {
+        complete(leaderOf(key).propose(new RaftCommand.ComputeHash(1)));
+        runUntil(() -> leaderOf(key).isDisputed());
+    }
+
+    /** Makes the stopped replicas need a snapshot. */
+    private void compactLog(String key) {
+        for (int i = 0; i < 3; i++) {
+            put(key);
+            complete(leaderOf(key).group().snapshot());
+        }
+    }
+
+    private void assertNothingIsCopied() {
+        long before = count("snapshot installed");
+        cluster.world.run(60 * SECOND);
+        assertThat(count("snapshot installed")).isEqualTo(before);
+        assertThat(count("replica rebuilt")).isZero();
+    }
+
+    @Test
+    void damagedLeaderIsNotCopiedUntilTheOperatorDecides() {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    followers.getFirst().crash(FOREVER);
+                    cluster.damage.inject(leader);
+                    awaitDispute("a");
+
+                    cluster.world.run(600 * SECOND);
+                    assertThat(count("PeerAddition FINISHED") + count("replica rebuilt")).isZero();
+
+                    lead("a", leader.self().getStoreId());
+                    compactLog("a");
+                    followers.getFirst().restart();
+                    assertNothingIsCopied();
+                    assertThatThrownBy(() -> complete(split("m"))).hasMessageContaining("differ");
+
+                    // This removal can commit only after the snapshot.
+                    removePeer("a", followers.getLast().id());
+
+                    SimulationRun.awaitConvergence(cluster, List.of());
+                    assertThat(count("operator resolves a dispute")).isZero();
+                });
+    }
+
+    @Test
+    void replicaWithoutDataDoesNotCopyOneThatMayBeDamaged() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    put("a");
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    SimulatedStore empty = followers.getFirst();
+                    empty.node().engine().replicas().requireSnapshot(leader.id());
+                    empty.crash(FOREVER);
+                    damage(followers.getLast(), "a");
+                    awaitDispute("a");
+                    cluster.world.run(5 * SECOND);
+
+                    empty.restart();
+
+                    assertNothingIsCopied();
+                });
+    }
+
+    @Test
+    void removalOfOneOfTwoWrongReplicasCommitsAlthoughTheOthersNeedSnapshots() {
+        simulate(
+                5,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> wrong = followersOf(leader);
+                    List<SimulatedStore> lagging =
+                            cluster.stores.stream()
+                                    .filter(store -> store.replicas().isEmpty())
+                                    .toList();
+                    lagging.forEach(store -> complete(addPeer("a", store.id())));
+                    lagging.forEach(store -> store.crash(FOREVER));
+                    wrong.forEach(store -> damage(store, "a"));
+                    awaitDispute("a");
+                    compactLog("a");
+                    lagging.forEach(SimulatedStore::restart);
+                    assertNothingIsCopied();
+
+                    removePeer("a", wrong.getFirst().id());
+
+                    put("a");
+                });
+    }
+
+    @Test
+    void regionWhoseReplicasDifferIsNotMergedIntoItsNeighbor() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "m");
+                    lead("m", 1);
+                    setPaused("repair", true);
+                    removePeer("a", 3);
+                    removePeer("m", 3);
+                    damage(cluster.store(2), "m");
+                    awaitDispute("m");
+
+                    assertThatThrownBy(() -> complete(merge("a", "m")))
+                            .hasMessageContaining("differ");
+                });
+    }
+
+    @Test
+    void findingOfALostStoreDoesNotPreventTheRepair() {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    List<SimulatedStore> followers = followersOf(leaderOf("a"));
+                    followers.getFirst().crash(FOREVER);
+                    damage(followers.getLast(), "a");
+                    awaitDispute("a");
+                    cluster.world.run(5 * SECOND);
+
+                    followers.getLast().crash(FOREVER);
+                    followers.getFirst().restart();
+                    cluster.world.run(600 * SECOND);
+
+                    assertThat(count("PeerAddition FINISHED")).isOne();
+                });
+    }
+}
