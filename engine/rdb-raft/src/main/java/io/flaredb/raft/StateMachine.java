@@ -53,11 +53,11 @@ public interface StateMachine<R> {
     default void checkSnapshot(ApplyState snapshot) {}
 
     /**
-     * Returns false while the data may be copied only to regain a lost quorum. Called on any
-     * thread.
+     * Returns the stores whose replicas contradict this one. It may then be the damaged replica, so
+     * it sends no snapshot, unless those replicas have discarded their data. Called on any thread.
      */
-    default boolean allowsExport() {
-        return true;
+    default List<Long> differingStoreIds() {
+        return List.of();
     }
 
     /**

@@ -37,7 +37,7 @@ final class LeaderEvictor {
         checks++;
         for (JRaftGroup<?> group : groups) {
             // Without a snapshot, a new peer would block all other changes of its group.
-            if (!group.machine().allowsExport()) {
+            if (!group.machine().differingStoreIds().isEmpty()) {
                 group.additions().setSuspended(true);
             } else if (!diagnosis.unreachable()) {
                 group.additions().setSuspended(false);

@@ -13,7 +13,4 @@ public interface ExportableReplica {
 
     /** Flushes the applied data and saves snapshot metadata at the applied index. */
     CompletableFuture<Void> snapshot();
-
-    /** Returns whether the replica has known no leader for longer than an election takes. */
-    boolean hasLostQuorum();
 }

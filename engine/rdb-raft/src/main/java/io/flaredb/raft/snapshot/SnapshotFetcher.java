@@ -160,7 +160,7 @@ public final class SnapshotFetcher implements AutoCloseable {
                             .setRegionId(region.value())
                             .setPeerId(from.peerId())
                             .setMinIndex(minIndex)
-                            .setRecovering(expectedMeta == null)
+                            .setRecoveringStoreId(expectedMeta == null ? self().storeId() : 0)
                             .build(),
                     receiver);
         } catch (RemotingException | NotWritableException e) {

@@ -239,11 +239,9 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
         }
     }
 
-    /**
-     * A recovering replica does not vote, so a group may be unable to elect a leader without it.
-     */
     private static boolean mayExport(ExportableReplica group, FetchRegionRequest request) {
-        return group.machine().allowsExport() || (request.getRecovering() && group.hasLostQuorum());
+        return group.machine().differingStoreIds().stream()
+                .allMatch(id -> id == request.getRecoveringStoreId());
     }
 
     private static long sizeBytes(List<Path> files) throws IOException {

@@ -352,7 +352,8 @@ class ThreeReplicasTest {
         cluster.compactLogs();
         JRaftGroup<Long> leader = cluster.leader();
         TestStore store = cluster.store(leader.self().storeId());
-        store.machine(TestCluster.REGION).allowsExport = false;
+        long removed = leader.self().storeId() % 3 + 1;
+        store.machine(TestCluster.REGION).differingStoreIds = List.of(removed);
         cluster.setElectionTimeout(Duration.ofSeconds(2));
         JRaftGroup<Long> joining =
                 cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
@@ -364,9 +365,8 @@ class ThreeReplicasTest {
         assertThat(added).isCompletedExceptionally();
         assertThat(cluster.contents(4)).isEmpty();
 
-        long removed = leader.self().storeId() % 3 + 1;
         changeWithRetry(current -> current.removePeer(TestCluster.peer(removed)));
-        store.machine(TestCluster.REGION).allowsExport = true;
+        store.machine(TestCluster.REGION).differingStoreIds = List.of();
         changeWithRetry(current -> current.addPeer(joining.self()));
         awaitSameContents(leader.self().storeId(), 4);
     }

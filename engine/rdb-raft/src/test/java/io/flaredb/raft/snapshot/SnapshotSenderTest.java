@@ -29,8 +29,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BooleanSupplier;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -107,7 +107,7 @@ class SnapshotSenderTest {
     }
 
     /** A replica that has stopped and therefore cannot take a new snapshot. */
-    private record StoppedReplica(RegionId region, StateMachine<?> machine, boolean hasLostQuorum)
+    private record StoppedReplica(RegionId region, StateMachine<?> machine)
             implements ExportableReplica {
         @Override
         public CompletableFuture<Void> snapshot() {
@@ -116,10 +116,10 @@ class SnapshotSenderTest {
     }
 
     private static ExportableReplica replica() {
-        return replica(() -> true, false);
+        return replica(List::of);
     }
 
-    private static ExportableReplica replica(BooleanSupplier allowsExport, boolean hasLostQuorum) {
+    private static ExportableReplica replica(Supplier<List<Long>> differingStoreIds) {
         StateMachine<Long> machine =
                 new StateMachine<>() {
                     @Override
@@ -133,11 +133,11 @@ class SnapshotSenderTest {
                     }
 
                     @Override
-                    public boolean allowsExport() {
-                        return allowsExport.getAsBoolean();
+                    public List<Long> differingStoreIds() {
+                        return differingStoreIds.get();
                     }
                 };
-        return new StoppedReplica(TestCluster.REGION, machine, hasLostQuorum);
+        return new StoppedReplica(TestCluster.REGION, machine);
     }
 
     private Status requestSnapshot(SnapshotSender.ReplicaLookup groups) {
@@ -224,20 +224,15 @@ class SnapshotSenderTest {
     }
 
     @ParameterizedTest
-    @CsvSource({
-        "false, false, FAILED_PRECONDITION",
-        "false, true, FAILED_PRECONDITION",
-        "true, false, FAILED_PRECONDITION",
-        "true, true, OK"
-    })
-    void replicaThatMayBeDamagedIsCopiedOnlyToRegainAQuorum(
-            boolean recovering, boolean hasLostQuorum, Status.Code expected) {
+    @CsvSource({"0, FAILED_PRECONDITION", "3, FAILED_PRECONDITION", "2, OK"})
+    void replicaThatDiffersIsCopiedOnlyIfTheOtherOneHasDiscardedItsData(
+            long recoveringStoreId, Status.Code expected) {
         saveSnapshotMetadata();
-        ExportableReplica source = replica(() -> false, hasLostQuorum);
+        ExportableReplica source = replica(() -> List.of(2L));
 
         Status status =
                 requestSnapshot(
-                        REQUEST.toBuilder().setRecovering(recovering).build(),
+                        REQUEST.toBuilder().setRecoveringStoreId(recoveringStoreId).build(),
                         (region, self) -> source);
 
         assertThat(status.getCode()).isEqualTo(expected);
@@ -246,8 +241,8 @@ class SnapshotSenderTest {
     @Test
     void failsATransferIfTheDamageIsFoundMeanwhile() {
         saveSnapshotMetadata();
-        AtomicBoolean allowsExport = new AtomicBoolean(true);
-        ExportableReplica source = replica(() -> allowsExport.getAndSet(false), false);
+        AtomicReference<List<Long>> differing = new AtomicReference<>(List.of());
+        ExportableReplica source = replica(() -> differing.getAndSet(List.of(2L)));
 
         assertThat(requestSnapshot((region, self) -> source).getDescription())
                 .contains("may be damaged");

@@ -24,7 +24,7 @@ public final class PutStateMachine implements StateMachine<Long> {
     volatile byte[] receivedMetadata = new byte[0];
     public volatile List<RaftPeer> lastKnownPeers = List.of();
     public volatile boolean failOnInstall;
-    public volatile boolean allowsExport = true;
+    public volatile List<Long> differingStoreIds = List.of();
 
     /** A test holds this lock to block {@link #apply}. */
     public final Lock applyLock = new ReentrantLock();
@@ -93,7 +93,7 @@ public final class PutStateMachine implements StateMachine<Long> {
     }
 
     @Override
-    public boolean allowsExport() {
-        return allowsExport;
+    public List<Long> differingStoreIds() {
+        return differingStoreIds;
     }
 }

@@ -22,7 +22,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Adapts a region's {@link KvStateMachine} to its Raft group. It decodes log entries and handles
@@ -38,7 +38,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final RegionClock clock;
     private final SnapshotPins pins;
     private final InstallGate installGate;
-    private final BooleanSupplier isDisputed;
+    private final Supplier<List<Long>> differingStoreIds;
     private final Neighbors neighbors;
     private final Runnable onApplied;
     private final long lastIndexAtStart;
@@ -88,7 +88,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
      * @param clock follows the stored region time and the stamps in the log
-     * @param isDisputed tests whether the replica may be damaged
+     * @param differingStoreIds supplies the stores that contradict this replica
      */
     public RegionStateMachine(
             StorageEngine engine,
@@ -99,11 +99,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             RegionClock clock,
             SnapshotPins pins,
             InstallGate installGate,
-            BooleanSupplier isDisputed,
+            Supplier<List<Long>> differingStoreIds,
             Neighbors neighbors,
             Runnable onApplied) {
         this.onApplied = onApplied;
-        this.isDisputed = isDisputed;
+        this.differingStoreIds = differingStoreIds;
         this.neighbors = neighbors;
         this.pins = pins;
         this.installGate = installGate;
@@ -180,8 +180,8 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     /** A copy of a damaged replica would give it the majority in the next consistency check. */
     @Override
-    public boolean allowsExport() {
-        return !isDisputed.getAsBoolean();
+    public List<Long> differingStoreIds() {
+        return differingStoreIds.get();
     }
 
     /** An extension's data can be saved from a replica that has lost its quorum. */

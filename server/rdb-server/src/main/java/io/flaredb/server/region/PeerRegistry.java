@@ -381,7 +381,7 @@ public final class PeerRegistry {
                         peer.clock(),
                         peer.pins(),
                         installGate,
-                        peer::isDisputed,
+                        peer::differingStoreIds,
                         new LocalNeighbors(peer),
                         loop::signal);
         peer.checksums().setListener(result -> onChecksum.accept(peer, result));

@@ -242,26 +242,25 @@ public final class RegionPeer {
     }
 
     /**
-     * Returns whether a peer contradicts this replica. It is false while this leader removes such a
-     * peer, because the removal may need a snapshot of this replica to commit.
+     * Returns the stores of the peers that contradict this replica. It is empty while this leader
+     * removes such a peer, because the removal may need a snapshot of this replica to commit.
      */
-    public boolean isDisputed() {
-        List<Long> differing = differingStoreIds;
-        if (differing.isEmpty()) {
-            return false;
-        }
-        List<RaftPeer> opponents =
+    public List<Long> differingStoreIds() {
+        List<RaftPeer> differing =
                 descriptor().getPeersList().stream()
-                        .filter(peer -> differing.contains(peer.getStoreId()))
+                        .filter(peer -> differingStoreIds.contains(peer.getStoreId()))
                         .map(RegionDescriptors::raftPeer)
                         .toList();
-        return !opponents.isEmpty()
-                && (!isElected() || query(RaftGroup::voters, opponents).containsAll(opponents));
+        boolean isRemoving =
+                !differing.isEmpty()
+                        && isElected()
+                        && !query(RaftGroup::voters, differing).containsAll(differing);
+        return isRemoving ? List.of() : differing.stream().map(RaftPeer::storeId).toList();
     }
 
     /** Rejects a split or merge, whose result would forget the dispute and send snapshots. */
     public void checkNotDisputed() {
-        if (isDisputed()) {
+        if (!differingStoreIds().isEmpty()) {
             throw new ChangeRejectedException(
                     "the replicas of region " + id + " differ; see 'flaredb health'", null);
         }

@@ -91,7 +91,7 @@ class RegionStateMachineTest {
                 clock,
                 new SnapshotPins(engine, REGION, clock),
                 gate,
-                () -> false,
+                List::of,
                 new NoNeighbors(),
                 () -> {});
     }

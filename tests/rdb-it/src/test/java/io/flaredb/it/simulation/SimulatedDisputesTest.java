@@ -31,7 +31,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
 
     private void awaitDispute(String key) {
         complete(leaderOf(key).propose(new RaftCommand.ComputeHash(1)));
-        runUntil(() -> leaderOf(key).isDisputed());
+        runUntil(() -> !leaderOf(key).differingStoreIds().isEmpty());
     }
 
     /** Makes the stopped replicas need a snapshot. */
@@ -97,6 +97,33 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     empty.restart();
 
                     assertNothingIsCopied();
+                    cluster.storeOf(leader).crash(FOREVER);
+                    assertNothingIsCopied();
+                });
+    }
+
+    /** The leader has not heard the vote that made the damaged replica discard its data. */
+    @Test
+    void rebuildEndsADisputeWhileTheDecidingStoreIsDown() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    put("a");
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    SimulatedStore damaged = followers.getLast();
+                    followers.getFirst().crash(FOREVER);
+                    damage(damaged, "a");
+                    awaitDispute("a");
+
+                    damaged.node().engine().replicas().requireSnapshot(leader.id());
+                    damaged.crash(SECOND);
+
+                    runUntil(() ->
+                            count("snapshot installed") == 1
+                                    && leader.differingStoreIds().isEmpty());
+                    put("a");
                 });
     }
 

@@ -132,7 +132,8 @@ final class SimulatedLeader {
             group.follow(log.term(), null);
             return;
         }
-        if (joining != null && (!isAlive(joining) || !group.applier.machine.allowsExport())) {
+        if (joining != null
+                && (!isAlive(joining) || !group.applier.machine.differingStoreIds().isEmpty())) {
             followers.remove(joining);
             joining = null;
             endChange(new NotCaughtUpException("the peer does not respond"));

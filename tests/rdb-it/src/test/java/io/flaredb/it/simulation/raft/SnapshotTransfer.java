@@ -85,15 +85,15 @@ final class SnapshotTransfer {
                 index, group.log.termAt(index), group.log.configurationAt(index).voters());
     }
 
-    private CompletableFuture<Export> export(long minIndex, boolean recovering) {
+    private CompletableFuture<Export> export(long minIndex, long recoveringStoreId) {
         CompletableFuture<?> saved =
                 group.log.snapshot().index() >= minIndex
                         ? CompletableFuture.completedFuture(null)
                         : save();
         return saved.thenApply(unused -> {
             if (!group.isRunning()
-                    || !(group.applier.machine.allowsExport()
-                            || (recovering && group.hasLostQuorum()))
+                    || group.applier.machine.differingStoreIds().stream()
+                            .anyMatch(id -> id != recoveringStoreId)
                     || storage.isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");
@@ -119,7 +119,9 @@ final class SnapshotTransfer {
                 .call(
                         group.region(),
                         from,
-                        source -> source.snapshots.export(minIndex, !group.isRunning()))
+                        source ->
+                                source.snapshots.export(
+                                        minIndex, group.isRunning() ? 0 : group.self().storeId()))
                 .thenApply(this::check)
                 .thenApplyAsync(this::check, download)
                 .whenComplete((unused, failure) -> world.checkExpected(failure));
