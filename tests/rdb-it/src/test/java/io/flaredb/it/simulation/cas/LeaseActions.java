@@ -98,6 +98,7 @@ final class LeaseActions {
 
     CompletableFuture<?> renew(SimulatedClient client, List<LeaseHistory> chosen) {
         long sentNanos = world.nowNanos();
+        chosen.forEach(LeaseHistory::onRenewalSent);
         return requests(client)
                 .keepAlive(idsOf(chosen))
                 .thenAccept(ttls -> {

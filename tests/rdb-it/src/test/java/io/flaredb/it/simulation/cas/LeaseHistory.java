@@ -21,6 +21,7 @@ final class LeaseHistory {
     private final NavigableMap<Long, Long> promises = new TreeMap<>();
 
     private long guaranteedUntilNanos;
+    private int unacknowledgedRenewals;
     private boolean revocationSent;
     private boolean revoked;
     private long endedNanos = NEVER;
@@ -35,7 +36,12 @@ final class LeaseHistory {
         promises.put(world.nowNanos(), guaranteedUntilNanos);
     }
 
+    void onRenewalSent() {
+        unacknowledgedRenewals++;
+    }
+
     void onRenewed(long sentNanos) {
+        unacknowledgedRenewals--;
         promises.put(
                 world.nowNanos(),
                 Math.max(promises.lastEntry().getValue(), sentNanos + ttlMillis * MILLISECOND));
@@ -61,7 +67,10 @@ final class LeaseHistory {
             fail("has a TTL of " + status.getTtlMs() + " ms instead of " + ttlMillis);
         } else {
             checkRemaining(sentNanos, status.getRemainingMs());
-            onAlive(sentNanos, status.getRemainingMs(), "read");
+            // The time holds "unless it is renewed". A renewal that was logged before the read
+            // replaces a grace period with a deadline that may be earlier.
+            boolean overlapsRenewal = unacknowledgedRenewals > 0 || promises.lastKey() > sentNanos;
+            onAlive(sentNanos, overlapsRenewal ? 0 : status.getRemainingMs(), "read");
         }
     }
 
