@@ -72,6 +72,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private final PeerAdditions additions = new PeerAdditions();
     private final JRaftStatusMapper statusMapper = new JRaftStatusMapper(this);
 
+    private volatile boolean silenced;
     private volatile long applyingIndex;
     private volatile long replayEndIndex;
     private volatile GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
@@ -412,6 +413,16 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     PeerAdditions additions() {
         return additions;
+    }
+
+    /** While silenced, this replica sends no requests. JRaft has no method to step down. */
+    void setSilenced(boolean value) {
+        silenced = value;
+    }
+
+    /** Returns whether this replica must not send requests to the store. */
+    boolean blocks(long storeId) {
+        return silenced || additions.blocks(storeId);
     }
 
     @Override

@@ -351,7 +351,7 @@ public final class JRaftHost implements RaftHost {
                         () -> catchUpMargin(log));
         String groupId = PeerIdCodec.groupId(options.clusterId(), group.region());
         nodeOptions.setLeaderLag(() -> service.leaderLagMillis(groupId));
-        nodeOptions.setBlockedStores(group.additions()::blocks);
+        nodeOptions.setBlockedStores(group::blocks);
         DiskSpaceMonitor space = engine.replicas().diskSpace();
         nodeOptions.setAppendAdmission(
                 new AppendAdmission(

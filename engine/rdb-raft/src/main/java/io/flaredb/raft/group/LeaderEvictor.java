@@ -1,6 +1,7 @@
 package io.flaredb.raft.group;
 
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
@@ -36,8 +37,10 @@ final class LeaderEvictor {
     void check(Diagnosis diagnosis, Collection<JRaftGroup<?>> groups) {
         checks++;
         for (JRaftGroup<?> group : groups) {
-            // Without a snapshot, a new peer would block all other changes of its group.
-            if (!group.machine().differingStoreIds().isEmpty()) {
+            // A change that waits for a snapshot would block all other changes of its group.
+            boolean sendsNoSnapshots = !group.machine().differingStoreIds().isEmpty();
+            group.setSilenced(sendsNoSnapshots && leadsItsOwnRemoval(group));
+            if (sendsNoSnapshots) {
                 group.additions().setSuspended(true);
             } else if (!diagnosis.unreachable()) {
                 group.additions().setSuspended(false);
@@ -55,6 +58,14 @@ final class LeaderEvictor {
             } catch (RuntimeException e) { // usually because it has just lost the leadership
                 LOG.debug("cannot transfer the leadership of group {}", group.region(), e);
             }
+        }
+    }
+
+    private static boolean leadsItsOwnRemoval(JRaftGroup<?> group) {
+        try {
+            return group.isElected() && !group.voters().contains(group.self());
+        } catch (RaftFailure notLeader) {
+            return false;
         }
     }
 

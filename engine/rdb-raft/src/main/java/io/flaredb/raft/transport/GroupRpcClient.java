@@ -87,7 +87,7 @@ final class GroupRpcClient implements RpcClient {
         }
         long storeId = storeOf(endpoint);
         if (transport.isBlocked(storeId)) {
-            throw new RemotingException("the addition of this peer is being aborted");
+            throw new RemotingException("this leader is aborting a configuration change");
         }
         StoreConnection store = transport.connections().get(storeId);
         if (request instanceof InstallSnapshotRequest install) {

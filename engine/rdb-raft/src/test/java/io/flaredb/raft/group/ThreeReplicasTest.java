@@ -370,4 +370,27 @@ class ThreeReplicasTest {
         changeWithRetry(current -> current.addPeer(joining.self()));
         awaitSameContents(leader.self().storeId(), 4);
     }
+
+    /** A replica can win an election while its removal is in its log. */
+    @Test
+    void leaderThatMayNotBeCopiedGivesWayIfItsOwnRemovalNeedsASnapshot() {
+        startThree();
+        cluster.pinLeader();
+        JRaftGroup<Long> leader = cluster.leader();
+        long other = leader.self().storeId() % 3 + 1;
+        long lagging = other % 3 + 1;
+        cluster.stop(lagging);
+        cluster.putMany("k", 300, "v");
+        cluster.compactLogs();
+        TestStore store = cluster.store(leader.self().storeId());
+        store.machine(TestCluster.REGION).differingStoreIds = List.of(other);
+        cluster.open(lagging).start(TestCluster.REGION, lagging, RaftConfiguration.UNKNOWN);
+        var unused = leader.removePeer(leader.self());
+        await().atMost(TestCluster.DEADLINE).until(() -> !leader.voters().contains(leader.self()));
+        cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
+
+        store.host.adaptTo(new ServerCondition(new ClusterClock()));
+
+        awaitSameContents(other, lagging);
+    }
 }

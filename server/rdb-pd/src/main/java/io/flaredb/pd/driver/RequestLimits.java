@@ -2,6 +2,7 @@ package io.flaredb.pd.driver;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -34,7 +35,6 @@ final class RequestLimits {
     private static final int MAX_SERVICES = 64;
     private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
-    private static final int MAX_INCONSISTENCIES = 64;
     private static final int MAX_INCONSISTENCY_BYTES = 512;
     private static final Pattern DESCRIPTION = Pattern.compile("\\p{Print}{0,400}");
     private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
@@ -84,7 +84,8 @@ final class RequestLimits {
     }
 
     private static void checkInconsistencies(List<Inconsistency> findings) {
-        checkAtMost("the number of inconsistencies", findings.size(), MAX_INCONSISTENCIES);
+        checkAtMost(
+                "the number of inconsistencies", findings.size(), StoreRecord.MAX_INCONSISTENCIES);
         for (Inconsistency finding : findings) {
             checkSize("inconsistency", finding, MAX_INCONSISTENCY_BYTES);
             if (!DESCRIPTION.matcher(finding.getDescription()).matches()) {

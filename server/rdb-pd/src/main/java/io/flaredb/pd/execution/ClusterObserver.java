@@ -10,6 +10,7 @@ import io.flaredb.pd.schedule.StepLimits;
 import io.flaredb.pd.schedule.StoreView;
 import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
@@ -153,14 +154,21 @@ final class ClusterObserver {
     private Set<Long> disputedRegionIds(ClusterState state) {
         Set<Long> disputed = new HashSet<>();
         for (StoreRecord store : state.stores().values()) {
-            for (Inconsistency finding : store.stats().getInconsistenciesList()) {
-                RegionRoute route = state.regions().find(finding.getRegionId());
-                if (!finding.getRebuilding()
-                        && store(state, store.id()).liveness() != Liveness.DOWN
-                        && route != null
-                        && route.getRegion().getPeersList().stream()
+            List<Long> reported =
+                    store.stats().getInconsistenciesList().stream()
+                            .filter(finding -> !finding.getRebuilding())
+                            .map(Inconsistency::getRegionId)
+                            .toList();
+            if (reported.isEmpty() || store(state, store.id()).liveness() == Liveness.DOWN) {
+                continue;
+            }
+            boolean mayOmitSome = reported.size() == StoreRecord.MAX_INCONSISTENCIES;
+            for (RegionRoute route : state.regions().values()) {
+                Region region = route.getRegion();
+                if ((mayOmitSome || reported.contains(region.getId()))
+                        && region.getPeersList().stream()
                                 .anyMatch(peer -> peer.getStoreId() == store.id())) {
-                    disputed.add(finding.getRegionId());
+                    disputed.add(region.getId());
                 }
             }
         }

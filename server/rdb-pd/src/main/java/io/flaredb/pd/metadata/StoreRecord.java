@@ -44,6 +44,9 @@ public record StoreRecord(
         boolean pdCandidate,
         NodeVersion version,
         List<LogPosition> registrations) {
+    /** The number of findings that a store reports at most. */
+    public static final int MAX_INCONSISTENCIES = 64;
+
     private static final int MAX_REGISTRATIONS = 32;
 
     /** Creates the record of a new store. */

@@ -19,6 +19,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.EventRecord;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.ReplacePeer;
@@ -60,6 +61,7 @@ class StepExecutionTest {
     private final Set<Long> catchingUp = new HashSet<>();
     private final List<SimulatedRegion> regions = new ArrayList<>();
     private final List<String> changes = new ArrayList<>();
+    private final List<Inconsistency> findings = new ArrayList<>(); // of store 1
     private boolean copying; // all additions are in progress
     private boolean mergesFail;
     private PdNode node;
@@ -237,9 +239,12 @@ class StepExecutionTest {
         for (int i = 0; i < seconds; i++) {
             nanos.addAndGet(Duration.ofSeconds(1).toNanos());
             for (long store : running) {
+                var request = heartbeat(driver.clusterId(), store).toBuilder();
+                if (store == 1) {
+                    request.getStatsBuilder().addAllInconsistencies(findings);
+                }
                 driver.storeHeartbeat(
-                        heartbeat(driver.clusterId(), store).toBuilder()
-                                .setStalled(stalled.contains(store))
+                        request.setStalled(stalled.contains(store))
                                 .setCatchingUp(catchingUp.contains(store))
                                 .build());
             }
@@ -282,6 +287,22 @@ class StepExecutionTest {
         assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DOWN);
         assertThat(changes).containsExactly("add 4", "remove 3");
         assertThat(steps()).isEmpty();
+    }
+
+    @Test
+    void leavesAllRegionsOfAStoreAloneIfItsDisputesExceedAReport() {
+        start(4);
+        for (int i = 0; i < 64; i++) {
+            findings.add(Inconsistency.newBuilder().setRegionId(1_000 + i).build());
+        }
+        running.remove(3L);
+
+        run(DOWN_SECONDS + 5);
+        assertThat(changes).isEmpty();
+
+        findings.removeLast();
+        run(5);
+        assertThat(changes).containsExactly("add 4", "remove 3");
     }
 
     /** A lost balancing move would leave a fourth replica, and a repeated one would add a fifth. */

@@ -93,7 +93,7 @@ final class PeerRemoval extends ConfChange {
             throw new ChangeRejectedException(
                     ("removing the replica of region %s on store %s would lose"
                                     + " quorum because these stores are not responding: %s."
-                                    + " Remove their replicas first, or wait until they recover")
+                                    + " Remove one of their replicas and try again, or wait until they recover")
                             .formatted(
                                     region.id(),
                                     Long.toUnsignedString(peer.getStoreId()),

@@ -79,7 +79,7 @@ class PeerRemovalTest {
                 .hasMessage(
                         "removing the replica of region 1 on store %d would lose"
                                 + " quorum because these stores are not responding: 3. Remove"
-                                + " their replicas first, or wait until they recover",
+                                + " one of their replicas and try again, or wait until they recover",
                         liveFollower);
         assertAcceptsWrites();
     }
