@@ -13,7 +13,7 @@ spec:
       labels: {{- include "flaredb.labels" (list . "init") | nindent 8 }}
     spec:
       restartPolicy: Never
-      {{- /* init fails on the volumes of an earlier installation, whose cluster already exists. */}}
-      {{- $script := "flaredb init --timeout 5m || flaredb status --timeout 1m" }}
+      {{- /* init fails on the volumes of an earlier installation, whose cluster may still be starting. */}}
+      {{- $script := "flaredb init --timeout 5m || for attempt in 1 2 3 4 5 6; do sleep 10; flaredb status --timeout 1m && exit; done" }}
       {{- include "flaredb.clientPod" (dict "chart" . "script" $script) | nindent 6 }}
 {{- end }}
