@@ -13,7 +13,10 @@ import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Transfers the leadership of a host's groups while its server is impaired. Not thread-safe. */
+/**
+ * Transfers the leadership of a host's groups while its server is impaired, and aborts the
+ * configuration changes that wait for a snapshot which their leader cannot send. Not thread-safe.
+ */
 final class LeaderEvictor {
     private static final Logger LOG = LoggerFactory.getLogger(LeaderEvictor.class);
 
