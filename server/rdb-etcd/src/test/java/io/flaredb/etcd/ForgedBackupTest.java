@@ -56,7 +56,7 @@ class ForgedBackupTest {
     private static TestKeySpace target;
     private static FlareDb db;
 
-    private interface Forgery {
+    interface Forgery {
         void apply(Contents backup) throws IOException;
     }
 

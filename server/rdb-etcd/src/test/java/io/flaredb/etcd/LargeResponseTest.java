@@ -122,8 +122,8 @@ class LargeResponseTest {
             RangeRequest.SortTarget target, RangeRequest.SortOrder order, int limit) {
         Comparator<KeyValue> ascending =
                 switch (target) {
-                    case MOD, CREATE -> Comparator.comparing(KeyValue::getModRevision);
-                    case VERSION -> Comparator.comparing(KeyValue::getVersion);
+                    case MOD, CREATE -> Comparator.comparingLong(KeyValue::getModRevision);
+                    case VERSION -> Comparator.comparingLong(KeyValue::getVersion);
                     case VALUE -> Comparator.comparing(each -> each.getValue().toStringUtf8());
                     default -> Comparator.comparing(each -> each.getKey().toStringUtf8());
                 };

@@ -186,7 +186,7 @@ public final class NodeServer implements AutoCloseable {
             store.checkNotRejected(pd.options().electionTimeout());
         } catch (PdException e) {
             // A member of a replaced PD must not start later, when no store can report that.
-            var unused = generation.retireIfSuperseded();
+            generation.retireIfSuperseded();
             throw directory.unusable(
                     "cannot rejoin its cluster, so its PD member was not started: "
                             + e.getMessage());

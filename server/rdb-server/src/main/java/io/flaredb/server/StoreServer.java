@@ -386,7 +386,7 @@ public final class StoreServer implements AutoCloseable {
         long deadlineNanos = scheduler.nanoTime() + timeout.toNanos();
         do {
             try {
-                var unused = checkRegistration();
+                checkRegistration();
                 return;
             } catch (PdException e) {
                 if (e.isRejection()) {

@@ -189,7 +189,7 @@ final class ReplicaRepairTest {
     }
 
     private boolean hasCorrectValue(long id) {
-        return VALUE.equals(store(id).node().engine().get(KEY));
+        return Objects.equals(VALUE, store(id).node().engine().get(KEY));
     }
 
     private Path quarantineOf(long id) {

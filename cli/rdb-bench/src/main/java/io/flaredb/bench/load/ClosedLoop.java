@@ -35,11 +35,10 @@ final class ClosedLoop implements LoadLoop {
             long startNanos = measurement.nanoTime();
             CompletableFuture<OperationResult> operation = slot.begin();
             if (!operation.isDone()) {
-                var unused =
-                        operation.whenComplete((result, failure) -> {
-                            measurement.record(slot, startNanos, result, failure);
-                            run(slot);
-                        });
+                operation.whenComplete((result, failure) -> {
+                    measurement.record(slot, startNanos, result, failure);
+                    run(slot);
+                });
                 return;
             }
             record(slot, startNanos, operation);

@@ -55,13 +55,12 @@ final class CoordinationLoad implements AutoCloseable {
         Bytes key = Bytes.utf8(WATCHED_PREFIX + slot);
         CompletableFuture<OperationResult> done = new CompletableFuture<>();
         deliveries.put(key, new Delivery(new AtomicInteger(watchers.size()), done));
-        var unused =
-                target.putWatched(key, value)
-                        .whenComplete((unused2, failure) -> {
-                            if (failure != null) {
-                                done.completeExceptionally(failure);
-                            }
-                        });
+        target.putWatched(key, value)
+                .whenComplete((unused2, failure) -> {
+                    if (failure != null) {
+                        done.completeExceptionally(failure);
+                    }
+                });
         return done.orTimeout(EVENT_TIMEOUT_SECONDS, TimeUnit.SECONDS);
     }
 

@@ -88,12 +88,11 @@ final class FixedRateLoop implements LoadLoop {
     }
 
     private void begin(Slot slot, long startNanos, Schedule origin) {
-        var unused =
-                slot.begin()
-                        .whenComplete((result, failure) -> {
-                            record(slot, startNanos, origin, result, failure);
-                            free.add(slot);
-                        });
+        slot.begin()
+                .whenComplete((result, failure) -> {
+                    record(slot, startNanos, origin, result, failure);
+                    free.add(slot);
+                });
     }
 
     /** Ignores warm-up operations that complete during the measurement. */

@@ -124,14 +124,13 @@ final class Preloader {
         AtomicReference<@Nullable Throwable> failed = new AtomicReference<>();
         for (int i = 0; i < steps && failed.get() == null; i++) {
             free.acquire();
-            var unused =
-                    step.apply(i)
-                            .whenComplete((result, failure) -> {
-                                if (failure != null) {
-                                    failed.compareAndSet(null, failure);
-                                }
-                                free.release();
-                            });
+            step.apply(i)
+                    .whenComplete((result, failure) -> {
+                        if (failure != null) {
+                            failed.compareAndSet(null, failure);
+                        }
+                        free.release();
+                    });
         }
         free.acquire(inFlight);
         Throwable failure = failed.get();

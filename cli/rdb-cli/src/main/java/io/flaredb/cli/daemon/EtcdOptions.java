@@ -135,7 +135,7 @@ public final class EtcdOptions {
     public void check() {
         // Without a key space, this still rejects the other options.
         for (String name : Sets.union(parse().keySet(), Set.of(EtcdServer.DEFAULT_NAME))) {
-            var unused = optionsOf(name);
+            optionsOf(name);
         }
     }
 
@@ -156,7 +156,7 @@ public final class EtcdOptions {
                 int equals = item.indexOf('=');
                 String name =
                         equals < 0 ? EtcdServer.DEFAULT_NAME : item.substring(0, equals).strip();
-                var unused = EtcdServer.namespaceOf(name);
+                EtcdServer.namespaceOf(name);
                 if (parsed.put(name, converter.apply(item.substring(equals + 1).strip())) != null) {
                     throw new IllegalArgumentException(
                             "key space \"%s\" occurs twice; give it one value, or name another key space with NAME="

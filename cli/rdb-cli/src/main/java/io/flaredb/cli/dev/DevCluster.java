@@ -97,12 +97,11 @@ final class DevCluster implements AutoCloseable {
         nodes.forEach(node -> steps.add(node.ready()));
         steps.add(CompletableFuture.runAsync(init, initThread));
         for (CompletableFuture<?> step : steps) {
-            var unused =
-                    step.whenComplete((unused2, failure) -> {
-                        if (failure != null) {
-                            all.completeExceptionally(failure);
-                        }
-                    });
+            step.whenComplete((unused2, failure) -> {
+                if (failure != null) {
+                    all.completeExceptionally(failure);
+                }
+            });
         }
         CompletableFuture.allOf(steps.toArray(CompletableFuture[]::new))
                 .thenRun(() -> all.complete(null));

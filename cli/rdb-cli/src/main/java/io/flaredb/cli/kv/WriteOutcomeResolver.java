@@ -33,7 +33,7 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             switch (unknown.resolve()) {
                 case WriteOutcome.Written unused -> {}
-                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
                 case WriteOutcome.PartiallyWritten partial ->
                         throw partiallyWritten(partial, unknown);
                 case WriteOutcome.PartiallyDeleted partial ->
@@ -53,7 +53,7 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Swap(CasResult result) -> result;
-                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
                 default -> throw unknown;
             };
         }
@@ -65,7 +65,7 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Batch(CasBatchResult result) -> result;
-                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
                 default -> throw unknown;
             };
         }
@@ -77,7 +77,7 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Increment(IncrementResult result) -> result;
-                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
                 default -> throw unknown;
             };
         }
@@ -89,7 +89,7 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.LeaseGranted(LeaseId id) -> id;
-                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
                 default -> throw unknown;
             };
         }

@@ -71,7 +71,7 @@ public final class TrainingLoad implements AutoCloseable {
                 var load = new TrainingLoad(server.address(), List.of(etcd.address()))) {
             load.send(1);
             try (var snapshot = load.db.snapshot()) {
-                var unused = snapshot.get(COPIES);
+                snapshot.get(COPIES);
             }
         }
     }

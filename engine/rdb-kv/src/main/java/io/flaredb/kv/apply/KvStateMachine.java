@@ -312,7 +312,7 @@ public final class KvStateMachine {
                         batch.beginEntry(entry.index()).raiseVersionBase(base);
                         results.add(DONE);
                     }
-                    case RaftCommand.Tick unused2 -> {
+                    case RaftCommand.Tick() -> {
                         batch.beginEntry(entry.index());
                         results.add(DONE);
                     }
@@ -334,7 +334,7 @@ public final class KvStateMachine {
                         results.add(DONE);
                         return;
                     }
-                    case RaftCommand.MarkWatched unused2 -> {
+                    case RaftCommand.MarkWatched() -> {
                         batch.beginEntry(entry.index()).markWatched();
                         results.add(DONE);
                         // Every replica must report the changes from the next entry on.

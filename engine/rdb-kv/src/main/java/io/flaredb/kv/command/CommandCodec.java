@@ -213,8 +213,8 @@ final class CommandCodec {
 
     private static int expirySize(ExpiryChange expiry) {
         return switch (expiry) {
-            case ExpiryChange.Keep unused -> 1;
-            case ExpiryChange.Clear unused -> 1;
+            case ExpiryChange.Keep() -> 1;
+            case ExpiryChange.Clear() -> 1;
             case ExpiryChange.After unused -> 1 + Long.BYTES;
             case ExpiryChange.Attach(Bytes leaseId) -> 1 + leaseId.size();
         };
@@ -222,8 +222,8 @@ final class CommandCodec {
 
     private static ByteBuffer putExpiry(ByteBuffer out, ExpiryChange expiry) {
         return switch (expiry) {
-            case ExpiryChange.Keep unused -> out.put(EXPIRY_KEEP);
-            case ExpiryChange.Clear unused -> out.put(EXPIRY_CLEAR);
+            case ExpiryChange.Keep() -> out.put(EXPIRY_KEEP);
+            case ExpiryChange.Clear() -> out.put(EXPIRY_CLEAR);
             case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
                     out.put(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).putLong(ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) ->

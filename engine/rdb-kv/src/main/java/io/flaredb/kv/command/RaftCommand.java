@@ -24,7 +24,7 @@ public sealed interface RaftCommand {
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
             case InEpoch(var unused, RaftCommand command) -> command.addsData();
             case Stamped(var unused, RaftCommand command) -> command.addsData();
-            case Tick unused -> false;
+            case Tick() -> false;
             case RangeChange unused -> false;
             case PinCommand unused -> false;
             case Expire unused -> false;
@@ -35,7 +35,7 @@ public sealed interface RaftCommand {
             case ChangeRange unused -> false;
             case InheritDeadlineOffsets unused -> false;
             case ComputeHash unused -> false;
-            case MarkWatched unused -> false;
+            case MarkWatched() -> false;
             case RaiseVersionBase unused -> false;
             case RenewVersions unused -> false;
             case ExpireAllSessions unused -> false;
@@ -59,7 +59,7 @@ public sealed interface RaftCommand {
                 yield false;
             }
             case InEpoch(var unused, RaftCommand command) -> command.needsStamp();
-            case Tick unused -> true;
+            case Tick() -> true;
             case Expire unused -> true;
             case PinCommand unused -> true;
             case RangeChange unused -> true;
@@ -71,7 +71,7 @@ public sealed interface RaftCommand {
             case ChangeRange unused -> false;
             case InheritDeadlineOffsets unused -> false;
             case ComputeHash unused -> false;
-            case MarkWatched unused -> false;
+            case MarkWatched() -> false;
             case RaiseVersionBase unused -> false;
             case RenewVersions unused -> false;
             case ExpireAllSessions unused -> false;
@@ -100,7 +100,7 @@ public sealed interface RaftCommand {
             case Expire(var keys) -> keys.stream().allMatch(bounds.range()::contains);
             case ExpireAttached(var attachments) ->
                     attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
-            case Tick unused -> true;
+            case Tick() -> true;
             case RangeChange unused -> true;
             case PinCommand unused -> true;
             case ResolveWrite unused -> true;
@@ -109,7 +109,7 @@ public sealed interface RaftCommand {
             case ChangeRange unused -> true;
             case InheritDeadlineOffsets unused -> true;
             case ComputeHash unused -> true;
-            case MarkWatched unused -> true;
+            case MarkWatched() -> true;
             case RaiseVersionBase unused -> true;
             case RenewVersions unused -> true;
             case ExpireAllSessions unused -> true;

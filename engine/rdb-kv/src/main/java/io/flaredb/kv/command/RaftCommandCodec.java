@@ -91,8 +91,8 @@ public final class RaftCommandCodec {
                 }
                 yield size;
             }
-            case RaftCommand.Tick unused -> 1;
-            case RaftCommand.MarkWatched unused -> 1;
+            case RaftCommand.Tick() -> 1;
+            case RaftCommand.MarkWatched() -> 1;
             case RaftCommand.PinCommand pin -> PinCommandCodec.sizeOf(pin);
             case RaftCommand.Split(var unused, Bytes key, Bytes descriptor) ->
                     1 + Long.BYTES + CommandCodec.keySize(key) + descriptor.size();
@@ -149,7 +149,7 @@ public final class RaftCommandCodec {
             case RaftCommand.RaiseVersionBase(long base) ->
                     out.put(RAISE_VERSION_BASE).putLong(base);
             case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
-            case RaftCommand.Tick unused -> out.put(TICK);
+            case RaftCommand.Tick() -> out.put(TICK);
             case RaftCommand.PinCommand pin -> PinCommandCodec.put(out, pin);
             case RaftCommand.Split(var child, Bytes key, Bytes descriptor) ->
                     CommandCodec.putKey(out.put(SPLIT).putLong(child.value()), key)
@@ -160,7 +160,7 @@ public final class RaftCommandCodec {
                             .putLong(source.id().value())
                             .putLong(source.version())
                             .putLong(source.confVersion());
-            case RaftCommand.MarkWatched unused -> out.put(MARK_WATCHED);
+            case RaftCommand.MarkWatched() -> out.put(MARK_WATCHED);
             case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
             case RaftCommand.ExpireAttached(var attachments) -> {
                 out.put(EXPIRE_ATTACHED).putInt(attachments.size());

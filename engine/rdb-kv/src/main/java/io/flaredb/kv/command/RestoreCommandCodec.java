@@ -45,8 +45,8 @@ final class RestoreCommandCodec {
                                                     + each.key().size()
                                                     + each.value().size())
                                     .sum();
-                    case RestoreStep.Cancel unused -> 0;
-                    case RestoreStep.Open unused -> 0;
+                    case RestoreStep.Cancel() -> 0;
+                    case RestoreStep.Open() -> 0;
                     case RestoreStep.Load(var entries) ->
                             entries.stream().mapToInt(RestoreCommandCodec::entrySize).sum();
                 };
@@ -64,9 +64,9 @@ final class RestoreCommandCodec {
         return switch (command.step()) {
             case RestoreStep.Close(long backupId, long restoredAttempt) ->
                     out.put(CLOSE).putLong(backupId).putLong(restoredAttempt);
-            case RestoreStep.Cancel unused -> out.put(CANCEL);
+            case RestoreStep.Cancel() -> out.put(CANCEL);
             case RestoreStep.Begin(long versionBase) -> out.put(BEGIN).putLong(versionBase);
-            case RestoreStep.Open unused -> out.put(OPEN);
+            case RestoreStep.Open() -> out.put(OPEN);
             case RestoreStep.LoadExtensions(var entries) -> {
                 out.put(LOAD_EXTENSIONS);
                 for (RawEntry entry : entries) {

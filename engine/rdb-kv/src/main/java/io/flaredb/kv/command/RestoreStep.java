@@ -34,7 +34,7 @@ public sealed interface RestoreStep {
         public LoadExtensions {
             entries = List.copyOf(entries);
             for (RawEntry entry : entries) {
-                var unused = namespaceOf(entry);
+                namespaceOf(entry);
             }
         }
 

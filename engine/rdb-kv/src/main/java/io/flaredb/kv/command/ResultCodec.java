@@ -83,7 +83,7 @@ public final class ResultCodec {
             case CommandResult.BatchConflict(List<Long> versions) -> of(BATCH_CONFLICT, versions);
             case CommandResult.Incremented(long version, long value) ->
                     of(INCREMENTED, List.of(version, value));
-            case CommandResult.NotAnInteger unused -> of(NOT_AN_INTEGER, List.of());
+            case CommandResult.NotAnInteger() -> of(NOT_AN_INTEGER, List.of());
             case CommandResult.Overflow(long currentValue) -> of(OVERFLOW, List.of(currentValue));
             case CommandResult.LeaseEnded(Bytes leaseId) -> of(LEASE_ENDED, leaseId);
             case CommandResult.LeaseGranted(Bytes leaseId) -> of(LEASE_GRANTED, leaseId);
@@ -99,7 +99,7 @@ public final class ResultCodec {
                                     .flatMap(List::stream)
                                     .toList());
             case CommandResult.Committed(long timestamp) -> of(COMMITTED, List.of(timestamp));
-            case CommandResult.Aborted unused -> of(ABORTED, List.of());
+            case CommandResult.Aborted() -> of(ABORTED, List.of());
             case CommandResult.IncrementFailed(Bytes key) -> of(INCREMENT_FAILED, key);
             case CommandResult.Opaque opaque -> of(OPAQUE, opaque.retained());
         };

@@ -36,7 +36,7 @@ public final class RestoreExecutor {
                     close(command.attempt(), backupId);
                 }
             }
-            case RestoreStep.Cancel unused -> {
+            case RestoreStep.Cancel() -> {
                 if (isCurrent && phase == RestorePhase.CLOSED) {
                     enter(RestorePhase.SERVING);
                 }
@@ -56,7 +56,7 @@ public final class RestoreExecutor {
                     loadExtensions(entries);
                 }
             }
-            case RestoreStep.Open unused -> {
+            case RestoreStep.Open() -> {
                 if (isCurrent && phase == RestorePhase.LOADING) {
                     enter(RestorePhase.RESTORED);
                 }

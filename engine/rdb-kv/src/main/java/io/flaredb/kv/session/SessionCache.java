@@ -71,7 +71,7 @@ public final class SessionCache {
     }
 
     synchronized void remove(Slot slot) {
-        var unused = take(slot);
+        take(slot);
         resize(slot, 0);
     }
 

@@ -222,8 +222,8 @@ final class ExpiryModelTest extends StateMachineFixture {
 
     private void change(Bytes key, ExpiryChange change) {
         switch (change) {
-            case ExpiryChange.Keep unused -> {}
-            case ExpiryChange.Clear unused -> expiries.remove(key);
+            case ExpiryChange.Keep() -> {}
+            case ExpiryChange.Clear() -> expiries.remove(key);
             case ExpiryChange.After(long ttl, boolean unused) ->
                     expiries.put(key, new KeyExpiry.Deadline(regionTime + ttl));
             case ExpiryChange.Attach(Bytes lease) ->

@@ -99,7 +99,7 @@ class SessionOwnersTest extends StateMachineFixture {
             DedupResult earlier = decided.get(client);
             switch (result) {
                 case DedupResult.Applied unused -> assertThat(earlier).as("seed " + seed).isNull();
-                case DedupResult.Fenced unused ->
+                case DedupResult.Fenced() ->
                         assertThat(earlier).as("seed " + seed).isIn(null, result);
                 case DedupResult.Duplicate(CommandResult stored) ->
                         assertThat(earlier)

@@ -111,8 +111,7 @@ final class RetryingClient {
                     trace.countIf(
                             request.id().sessionStartMillis() < retainedFromMillis,
                             RareState.SESSION_EXPIRED);
-            case DedupResult.Fenced unused ->
-                    throw new AssertionError("an unresolved write is fenced");
+            case DedupResult.Fenced() -> throw new AssertionError("an unresolved write is fenced");
         }
     }
 }

@@ -105,6 +105,6 @@ final class LeaderEvictor {
                         checks + (FIRST_DELAY_CHECKS << Math.min(earlier.count(), MAX_DOUBLINGS))));
         // Different groups, and the attempts of one group, choose different targets.
         int choice = Math.floorMod(group.region().value() - earlier.count(), targets.size());
-        var unused = group.transferLeadership(targets.get(choice));
+        group.transferLeadership(targets.get(choice));
     }
 }

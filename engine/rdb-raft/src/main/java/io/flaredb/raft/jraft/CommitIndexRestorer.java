@@ -38,7 +38,7 @@ public final class CommitIndexRestorer {
         }
         // The exchange fails if the node has meanwhile won an election and committed an entry.
         if (!node.isLeader() && COMMIT_INDEX.compareAndSet(ballots, assumed, applied)) {
-            var unused = ballots.setLastCommittedIndex(index);
+            ballots.setLastCommittedIndex(index);
         }
     }
 

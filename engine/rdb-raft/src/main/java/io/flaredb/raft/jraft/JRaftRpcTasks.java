@@ -75,7 +75,7 @@ public final class JRaftRpcTasks {
     public static void runClosureInExecutor(
             @Nullable Executor executor, @Nullable Closure done, Status status) {
         if (executor == null) {
-            var unused = runClosureInThread(done, status);
+            runClosureInThread(done, status);
         } else if (done != null) {
             executor.execute(() -> done.run(status));
         }

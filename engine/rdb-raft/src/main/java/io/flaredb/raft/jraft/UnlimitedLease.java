@@ -20,7 +20,7 @@ public final class UnlimitedLease {
 
     /** Lets the lease of a node that has stepped down expire after one election timeout. */
     public static void end(Node node) {
-        var unused = node.getLeaderId(); // waits for the lock that is held during both checks
+        node.getLeaderId(); // waits for the lock that is held during both checks
         LEASE_START.compareAndSet((NodeImpl) node, Long.MAX_VALUE, Utils.monotonicMs());
     }
 }

@@ -126,7 +126,7 @@ public final class AccessControl {
                 identify(
                         certificate == null ? null : new PeerCertificate(certificate, this),
                         authorization);
-        var unused = privilegesOf(caller);
+        privilegesOf(caller);
         return caller;
     }
 

@@ -193,13 +193,12 @@ public final class HttpListener implements AutoCloseable {
             context.pipeline().remove(HttpObjectAggregator.class);
             connections.add(channel);
             String path = new QueryStringDecoder(request.uri()).rawPath();
-            var unused =
-                    route(channel, path, request)
-                            .exceptionally(failure -> {
-                                LOG.error("HTTP request failed unexpectedly", failure);
-                                return HttpReply.text(500, "internal error; see the server's log");
-                            })
-                            .thenAccept(reply -> send(channel, routes.get(path), reply));
+            route(channel, path, request)
+                    .exceptionally(failure -> {
+                        LOG.error("HTTP request failed unexpectedly", failure);
+                        return HttpReply.text(500, "internal error; see the server's log");
+                    })
+                    .thenAccept(reply -> send(channel, routes.get(path), reply));
         }
 
         @Override

@@ -74,7 +74,7 @@ public final class AnonymousTrafficLimiter extends ChannelDuplexHandler {
 
     @Override
     public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
-        var unused = tryCharge(0); // the next read closes the connection
+        tryCharge(0); // the next read closes the connection
         context.write(message, promise);
     }
 

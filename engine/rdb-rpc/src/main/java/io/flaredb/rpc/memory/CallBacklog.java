@@ -325,7 +325,7 @@ final class CallBacklog {
             heldBytes -= bytes;
             if (heldBytes == 0 || reservedBytes - heldBytes > 2 * STEP_BYTES) {
                 reservedBytes = heldBytes;
-                var unused = memory.tryResize(heldBytes);
+                memory.tryResize(heldBytes);
             }
         }
     }

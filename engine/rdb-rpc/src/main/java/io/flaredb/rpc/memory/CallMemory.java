@@ -360,7 +360,7 @@ final class CallMemory implements InboundCall {
         fragmentBytes = 0;
         // A frame with many small messages takes the pool's lock only once.
         if (reservedBytes > 0 && (heldBytes == 0 || reservedBytes - heldBytes > SMALL_BYTES)) {
-            var unused = tryReserveMessages();
+            tryReserveMessages();
         }
     }
 
@@ -377,7 +377,7 @@ final class CallMemory implements InboundCall {
     @Override
     public void releaseDelivered() {
         heldBytes -= retainedBytes;
-        var unused = tryReserveMessages();
+        tryReserveMessages();
     }
 
     void addDecoded(long decodedBytes) {

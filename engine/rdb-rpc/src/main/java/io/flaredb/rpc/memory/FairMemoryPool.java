@@ -207,7 +207,7 @@ public final class FairMemoryPool {
         }
 
         void unpin() {
-            var unused = setPinned(false);
+            setPinned(false);
         }
 
         private boolean setPinned(boolean value) {

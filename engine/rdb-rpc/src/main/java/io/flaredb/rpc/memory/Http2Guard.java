@@ -281,10 +281,9 @@ final class Http2Guard {
             held = null;
             try {
                 startCall(headers, false);
-                var unused =
-                        http2.decoder()
-                                .frameListener()
-                                .onDataRead(context, stream.id(), data, 0, isComplete);
+                http2.decoder()
+                        .frameListener()
+                        .onDataRead(context, stream.id(), data, 0, isComplete);
             } catch (Http2Exception e) {
                 http2.onError(context, false, e);
             }

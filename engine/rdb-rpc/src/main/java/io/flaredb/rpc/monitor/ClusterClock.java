@@ -112,7 +112,7 @@ public final class ClusterClock implements InstantSource {
     public long skewMillis() {
         long own = systemMillis() - monotonicMillis();
         return switch (state) {
-            case Alone unused -> 0;
+            case Alone() -> 0;
             case Agreed(long offset) -> own - offset;
             case Disputed(long earliest, long latest) ->
                     own - earliest > latest - own ? own - earliest : own - latest;

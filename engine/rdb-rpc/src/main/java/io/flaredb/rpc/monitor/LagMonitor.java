@@ -34,14 +34,13 @@ public final class LagMonitor {
 
     private void scheduleProbe() {
         dueNanos = System.nanoTime() + INTERVAL_NANOS;
-        var unused =
-                loops.schedule(
-                        () -> {
-                            long lag = lagNanos();
-                            peakNanos = lag - lag / DECAY_DIVISOR;
-                            scheduleProbe();
-                        },
-                        INTERVAL_NANOS,
-                        TimeUnit.NANOSECONDS);
+        loops.schedule(
+                () -> {
+                    long lag = lagNanos();
+                    peakNanos = lag - lag / DECAY_DIVISOR;
+                    scheduleProbe();
+                },
+                INTERVAL_NANOS,
+                TimeUnit.NANOSECONDS);
     }
 }

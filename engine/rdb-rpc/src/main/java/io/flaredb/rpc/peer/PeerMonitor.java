@@ -399,7 +399,7 @@ public final class PeerMonitor implements AutoCloseable {
     public synchronized void close() {
         closed = true;
         timer.shutdown();
-        var unused = updateLinks();
+        updateLinks();
         metrics.close();
     }
 

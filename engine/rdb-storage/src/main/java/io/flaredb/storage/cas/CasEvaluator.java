@@ -362,8 +362,8 @@ public final class CasEvaluator {
 
     private @Nullable KeyExpiry resolve(ExpiryChange change, CasHeader current) {
         return switch (change) {
-            case ExpiryChange.Keep unused -> current.expiry();
-            case ExpiryChange.Clear unused -> null;
+            case ExpiryChange.Keep() -> current.expiry();
+            case ExpiryChange.Clear() -> null;
             case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
                     ifCreated && current.version() != 0
                             ? current.expiry()

@@ -36,11 +36,10 @@ public final class ExtensionStorage implements ExtensionReader {
 
     @Override
     public void scan(KeyRange range, Visitor visitor) {
-        var unused =
-                atSnapshot(snapshot -> {
-                    snapshot.scan(range, visitor);
-                    return true;
-                });
+        atSnapshot(snapshot -> {
+            snapshot.scan(range, visitor);
+            return true;
+        });
     }
 
     /** Returns the first namespace that has an entry in a range, or null if there is none. */

@@ -53,7 +53,7 @@ final class ScanCache implements ExtensionReader {
             }
             position = gap.endExclusive();
         }
-        var unused = visitCached(position, KeyRangeSet.endOf(range), visitor);
+        visitCached(position, KeyRangeSet.endOf(range), visitor);
     }
 
     private boolean visitCached(Bytes start, Bytes end, Visitor visitor) {

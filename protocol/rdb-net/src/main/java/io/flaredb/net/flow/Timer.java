@@ -125,7 +125,7 @@ public final class Timer implements AutoCloseable {
                                 onTimeout.run();
                             }
                         });
-        var unused = until.whenComplete((value, error) -> cancel.run());
+        until.whenComplete((value, error) -> cancel.run());
     }
 
     /**

@@ -288,7 +288,7 @@ public final class TlsFiles {
             ForkJoinPool.commonPool()
                     .execute(() -> {
                         try {
-                            var unused = reload();
+                            reload();
                         } finally {
                             isPolling.set(false);
                         }

@@ -135,7 +135,7 @@ final class EtcdLeases {
         var write = PendingWrite.newBuilder().setLease(id).build();
         var deletion = new LeaseDeletion(update, write, allowance.remainingBytes());
         if (deletion.isComplete()) {
-            var unused = deletion.execute(update.state().getRevision() + 1);
+            deletion.execute(update.state().getRevision() + 1);
             return true;
         }
         boolean exceedsWholeAllowance = !allowance.hasUsedMemory();

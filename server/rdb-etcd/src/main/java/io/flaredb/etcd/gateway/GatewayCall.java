@@ -121,7 +121,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
     @Override
     public void sendMessage(R message) {
         try {
-            var unused = method.streamResponse(message); // serializes nothing yet
+            method.streamResponse(message); // serializes nothing yet
         } catch (StatusRuntimeException reset) { // see StreamReset
             onLoop(responder::abort);
             return;

@@ -129,9 +129,8 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private void probe(Exchange exchange, QueryStringDecoder target) {
         HttpResponder responder = exchange.responder();
         if (exchange.request().method().equals(HttpMethod.GET)) {
-            var unused =
-                    probes.get(target.rawPath(), target.parameters())
-                            .thenAcceptAsync(reply -> reply(responder, reply), responder.loop());
+            probes.get(target.rawPath(), target.parameters())
+                    .thenAcceptAsync(reply -> reply(responder, reply), responder.loop());
         } else {
             reply(responder, new HttpReply(405, HttpResponder.TEXT, "Method Not Allowed\n"));
         }

@@ -142,7 +142,7 @@ final class JsonRequestReader {
     private void skipString() {
         for (byte next = read(); next != '"'; next = read()) {
             if (next == '\\') {
-                var unused = read();
+                read();
             }
         }
     }

@@ -89,7 +89,7 @@ final class JsonTranscoder {
         }
         FieldDescriptor field = object.type.findFieldByNumber(WireFormat.getTagFieldNumber(tag));
         if (field == null) {
-            var unused = input.skipField(tag);
+            input.skipField(tag);
             return;
         }
         if (field.equals(object.lastField)) {

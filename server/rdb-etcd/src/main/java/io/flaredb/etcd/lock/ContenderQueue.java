@@ -205,15 +205,14 @@ record ContenderQueue(RecipeCall call, ByteString name) {
                                     .setKey(last.getKvs(0).getKey())
                                     .setStartRevision(last.getHeader().getRevision() + 1)
                                     .addFilters(FilterType.NOPUT))) {
-                var unused = deletion.next();
+                deletion.next();
             }
         }
     }
 
     private void abandon(Contender contender) {
         try {
-            var unused =
-                    call.txnDespiteAbort(deletionOf(contender.key(), contender.lastRevision()));
+            call.txnDespiteAbort(deletionOf(contender.key(), contender.lastRevision()));
         } catch (EtcdException e) {
             LOG.debug("the key of an abandoned wait remains until its lease ends", e);
         }

@@ -161,7 +161,7 @@ final class RecipeCall {
     }
 
     private void await(CompletableFuture<?> future) {
-        var unused = future.whenComplete((unused2, unused3) -> wake());
+        future.whenComplete((unused2, unused3) -> wake());
         awaitUntil(future::isDone);
     }
 

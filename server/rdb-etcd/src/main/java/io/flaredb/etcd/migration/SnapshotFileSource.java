@@ -94,7 +94,7 @@ public final class SnapshotFileSource implements AutoCloseable {
         for (Iterator<KeyValue> keys = snapshot.keys(); keys.hasNext(); count++) {
             KeyValue entry = keys.next();
             KeySpaceLayout.checkKeyLength(entry.getKey());
-            var unused = EtcdImporter.checkedSizeOf(entry);
+            EtcdImporter.checkedSizeOf(entry);
         }
         return count;
     }

@@ -77,7 +77,7 @@ public final class EtcdValidator {
         checkOperations(txn, EtcdRequestLimits.MAX.txnOperations());
         for (List<RequestOp> branch : List.of(txn.getSuccessList(), txn.getFailureList())) {
             if (branch.size() > 1 || (branch.size() == 1 && branch.getFirst().hasRequestTxn())) {
-                var unused = checkOverlaps(branch);
+                checkOverlaps(branch);
             }
         }
     }

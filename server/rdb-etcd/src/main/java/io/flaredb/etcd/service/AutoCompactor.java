@@ -40,22 +40,21 @@ public final class AutoCompactor implements AutoCloseable {
         if (closed) {
             return;
         }
-        var unused =
-                Futures.started(() -> keySpace.state(KeySpaceClient.AS_NODE))
-                        .thenCompose(state ->
-                                state.getRevision() > Math.max(1, state.getCompactRevision())
-                                        ? keySpace.execute(request, KeySpaceClient.AS_NODE)
-                                        : CompletableFuture.completedFuture(
-                                                KeySpaceResponse.getDefaultInstance()))
-                        .whenComplete((unused2, error) -> {
-                            if (error != null) {
-                                LOG.debug(
-                                        "the automatic compaction of the {} failed",
-                                        keySpace.namespace(),
-                                        error);
-                            }
-                            nextCheck.execute(this::check);
-                        });
+        Futures.started(() -> keySpace.state(KeySpaceClient.AS_NODE))
+                .thenCompose(state ->
+                        state.getRevision() > Math.max(1, state.getCompactRevision())
+                                ? keySpace.execute(request, KeySpaceClient.AS_NODE)
+                                : CompletableFuture.completedFuture(
+                                        KeySpaceResponse.getDefaultInstance()))
+                .whenComplete((unused2, error) -> {
+                    if (error != null) {
+                        LOG.debug(
+                                "the automatic compaction of the {} failed",
+                                keySpace.namespace(),
+                                error);
+                    }
+                    nextCheck.execute(this::check);
+                });
     }
 
     @Override

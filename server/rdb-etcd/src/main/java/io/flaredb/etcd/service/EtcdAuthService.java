@@ -98,7 +98,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     public void start() {
         if (!closed && !access.isOpen()) {
             keySpace.scheduler().delayedExecutor(POLL_INTERVAL).execute(this::start);
-            var unused = keySpace.currentHeader();
+            keySpace.currentHeader();
         }
     }
 

@@ -61,7 +61,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
         CallerIdentity caller = anonymous;
         try {
             caller = callerOf(call.getAttributes(), token).from(anonymous.address());
-            var unused = cluster().privilegesOf(caller);
+            cluster().privilegesOf(caller);
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
                     && AccessRule.of(method) != AccessRule.PUBLIC) {
@@ -103,7 +103,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
     public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
         try {
             CallerIdentity caller = callerOf(transport, tokenIn(headers));
-            var unused = cluster().privilegesOf(caller);
+            cluster().privilegesOf(caller);
             return caller;
         } catch (StatusException e) {
             return null; // the call reports the reason
@@ -116,7 +116,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public boolean admitsScrape(Attributes transport, Metadata headers) {
         try {
-            var unused = cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
+            cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
             return true;
         } catch (StatusException e) {
             cluster()

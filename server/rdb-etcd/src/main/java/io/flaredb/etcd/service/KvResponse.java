@@ -291,11 +291,10 @@ public final class KvResponse<R extends Message> {
     /** If the request fails, the hold expires. */
     private void release() {
         lists.forEach(EntryStream::close);
-        var unused =
-                keySpace.execute(
-                        KeySpaceRequest.newBuilder()
-                                .setEntryPage(EntryPageRequest.newBuilder().setHold(hold))
-                                .build(),
-                        KeySpaceClient.AS_NODE);
+        keySpace.execute(
+                KeySpaceRequest.newBuilder()
+                        .setEntryPage(EntryPageRequest.newBuilder().setHold(hold))
+                        .build(),
+                KeySpaceClient.AS_NODE);
     }
 }

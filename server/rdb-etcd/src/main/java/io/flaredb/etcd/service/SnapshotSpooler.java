@@ -84,7 +84,7 @@ record SnapshotSpooler(ReplicaRoute leader, ReplicaRoute localReplica, LongConsu
             // A pending deletion takes its revision only when it finds a key.
             return writer.finish(view.getRevision());
         } finally {
-            var unused = send(route, close, KeySpaceClient.AS_NODE);
+            send(route, close, KeySpaceClient.AS_NODE);
         }
     }
 

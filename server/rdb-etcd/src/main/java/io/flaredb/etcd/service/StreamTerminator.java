@@ -126,7 +126,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (isLeaderless(MAX_PROBES_OF_ELECTION)) {
             needingLeader.closeOpen();
         }
-        var unused = keySpace.state(PROBE).whenComplete((unused2, error) -> onProbed(error));
+        keySpace.state(PROBE).whenComplete((unused2, error) -> onProbed(error));
     }
 
     private void onProbed(@Nullable Throwable error) {

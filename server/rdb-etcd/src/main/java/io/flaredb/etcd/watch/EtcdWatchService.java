@@ -191,7 +191,7 @@ public final class EtcdWatchService implements BindableService {
 
         synchronized void releaseQueued() {
             while (!reserved.isEmpty()) {
-                var unused = dequeue();
+                dequeue();
             }
         }
 

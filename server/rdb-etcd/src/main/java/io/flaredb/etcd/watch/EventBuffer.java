@@ -95,7 +95,7 @@ final class EventBuffer {
     }
 
     void clear() {
-        var unused = takeAll();
+        takeAll();
         encoded = new ArrayList<>();
         encodedBytes = 0;
     }

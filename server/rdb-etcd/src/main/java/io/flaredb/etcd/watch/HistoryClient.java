@@ -152,18 +152,17 @@ final class HistoryClient {
 
     private <T> void read(
             Supplier<CompletableFuture<T>> read, Consumer<T> onResult, Runnable onFailure) {
-        var unused =
-                Futures.started(read)
-                        .whenComplete((result, error) -> {
-                            if (error == null) {
-                                loop.execute(() -> onResult.accept(result));
-                            } else {
-                                LOG.debug(
-                                        "a read for the watchers of the {} failed",
-                                        keySpace.namespace(),
-                                        error);
-                                backOff(onFailure);
-                            }
-                        });
+        Futures.started(read)
+                .whenComplete((result, error) -> {
+                    if (error == null) {
+                        loop.execute(() -> onResult.accept(result));
+                    } else {
+                        LOG.debug(
+                                "a read for the watchers of the {} failed",
+                                keySpace.namespace(),
+                                error);
+                        backOff(onFailure);
+                    }
+                });
     }
 }

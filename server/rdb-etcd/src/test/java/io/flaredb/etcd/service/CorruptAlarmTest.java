@@ -30,6 +30,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -107,7 +108,8 @@ class CorruptAlarmTest {
     }
 
     private static Path blockStaging(StoreServer store) throws IOException {
-        Path staging = store.node().engine().replicas().staging("any").getParent();
+        Path staging =
+                Objects.requireNonNull(store.node().engine().replicas().staging("any").getParent());
         Files.move(staging, staging.resolveSibling("moved"));
         return Files.createFile(staging);
     }

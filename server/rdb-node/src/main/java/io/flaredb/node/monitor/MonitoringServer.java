@@ -73,7 +73,7 @@ public final class MonitoringServer implements AutoCloseable {
     /** Serves the metrics to any node or user. Without TLS, every caller is accepted. */
     private CompletableFuture<HttpReply> scrape(HttpCall call) {
         try {
-            var unused = call.authenticate(environment.accessControl());
+            call.authenticate(environment.accessControl());
         } catch (StatusException e) {
             return CompletableFuture.completedFuture(HttpReply.unauthenticated(e.getStatus()));
         }

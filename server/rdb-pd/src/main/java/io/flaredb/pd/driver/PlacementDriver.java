@@ -418,15 +418,14 @@ public final class PlacementDriver implements AutoCloseable {
      * #storeHeartbeat}: it succeeds even if the disk is stalled or failing.
      */
     public void markStoreUp(StoreHeartbeatRequest request) {
-        var unused =
-                storeEvents.handleHeartbeat(
-                        request.getStoreId(),
-                        request.getIncarnation(),
-                        0,
-                        () -> {
-                            acceptStoreHeartbeat(request);
-                            return request;
-                        });
+        storeEvents.handleHeartbeat(
+                request.getStoreId(),
+                request.getIncarnation(),
+                0,
+                () -> {
+                    acceptStoreHeartbeat(request);
+                    return request;
+                });
     }
 
     /**

@@ -91,8 +91,8 @@ public final class StepCoordinator {
                         heartbeats, stability, mergeTimer, regionSettings, clock::nanoTime);
         for (SchedulerKind kind :
                 SchedulerKind.values()) { // rate() misses the first increment of a new series
-            var unused = endedSteps(kind.label(), FINISHED);
-            var unused2 = endedSteps(kind.label(), ABANDONED);
+            endedSteps(kind.label(), FINISHED);
+            endedSteps(kind.label(), ABANDONED);
         }
     }
 

@@ -171,7 +171,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                             .formatted(Integer.toUnsignedString(request.getPdMembers())));
         }
         try {
-            var unused = new BootstrapSpec(request.getReplicas(), request.getSplitKeysList());
+            new BootstrapSpec(request.getReplicas(), request.getSplitKeysList());
         } catch (PlacementDriverException e) {
             throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
         }

@@ -134,7 +134,7 @@ public final class MembershipManager implements AutoCloseable {
         }
         if (++roundsInTerm % ROUNDS_PER_LEADER_ANNOUNCEMENT == 0
                 && node.addresses().members().size() > 1) {
-            var unused = discovery.announce();
+            discovery.announce();
         }
         changeLock.lock();
         try {

@@ -37,7 +37,7 @@ public record MemberList(long nextId, List<PdMember> members) {
                                 .formatted(Long.toUnsignedString(member.getId())));
             }
             if (!member.getAddress().isEmpty()) {
-                var unused = HostAndPort.parse(member.getAddress());
+                HostAndPort.parse(member.getAddress());
             }
         }
     }

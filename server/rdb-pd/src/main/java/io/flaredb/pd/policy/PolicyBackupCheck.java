@@ -13,7 +13,7 @@ public final class PolicyBackupCheck implements BackupCheck {
             var editor =
                     new PolicyEditor(AccessPolicy.getDefaultInstance(), manifest.getCreatedMs());
             editor.importPolicy(manifest.getPolicy(), "");
-            var unused = editor.finish();
+            editor.finish();
         } catch (PlacementDriverException e) {
             throw new IllegalArgumentException(
                     "its users and roles are invalid: " + e.getMessage(), e);

@@ -139,7 +139,7 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
             throw RebuildPlan.rejected("the server at " + node.advertisedAddress() + " " + tooOld);
         }
         if (request.getConfirm()) {
-            var unused = fence(plan, reports, /* dryRun= */ true);
+            fence(plan, reports, /* dryRun= */ true);
             if (isCancelled.getAsBoolean()) {
                 throw aborted("the request was cancelled before any store was fenced");
             }

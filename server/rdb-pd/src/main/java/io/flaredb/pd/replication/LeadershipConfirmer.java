@@ -45,16 +45,15 @@ final class LeadershipConfirmer {
                                     MAX_WAITING + " requests are waiting for a quorum")));
         }
         CompletableFuture<PlacementDriver> confirmed = new CompletableFuture<>();
-        var unused =
-                batcher.join()
-                        .whenComplete((unused2, failure) -> {
-                            waiting.release();
-                            if (failure == null && log.isOpen()) {
-                                confirmed.complete(driver);
-                            } else {
-                                confirmed.completeExceptionally(log.notLeader());
-                            }
-                        });
+        batcher.join()
+                .whenComplete((unused2, failure) -> {
+                    waiting.release();
+                    if (failure == null && log.isOpen()) {
+                        confirmed.complete(driver);
+                    } else {
+                        confirmed.completeExceptionally(log.notLeader());
+                    }
+                });
         return confirmed;
     }
 }

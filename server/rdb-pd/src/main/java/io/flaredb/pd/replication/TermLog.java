@@ -117,7 +117,7 @@ final class TermLog implements MetadataLog {
             }
         } catch (NotWritableException e) {
             if (!group.canReadLocally()) {
-                var unused = group.transferLeadership();
+                group.transferLeadership();
             }
             throw new PlacementDriverException.Unavailable(e);
         }

@@ -546,22 +546,21 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
             return;
         }
         ServerCallStreamObserver<T> call = cancellable(observer);
-        var unused =
-                node.confirmLeadership()
-                        .thenAccept(driver -> {
-                            beforeQueueing.accept(driver);
-                            writes.add(() -> {
-                                queueBytes.release(bytes);
-                                if (!call.isCancelled()) {
-                                    complete(observer, () -> work.apply(driver));
-                                }
-                            });
-                        })
-                        .exceptionally(failure -> {
-                            queueBytes.release(bytes);
-                            observer.onError(PdStatusMapper.of(failure));
-                            return null;
-                        });
+        node.confirmLeadership()
+                .thenAccept(driver -> {
+                    beforeQueueing.accept(driver);
+                    writes.add(() -> {
+                        queueBytes.release(bytes);
+                        if (!call.isCancelled()) {
+                            complete(observer, () -> work.apply(driver));
+                        }
+                    });
+                })
+                .exceptionally(failure -> {
+                    queueBytes.release(bytes);
+                    observer.onError(PdStatusMapper.of(failure));
+                    return null;
+                });
     }
 
     /** Runs {@code work}, which must not block, on the confirmed leader. */
@@ -572,15 +571,14 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     static <T> void respond(
             PdNode node, StreamObserver<T> observer, Function<PlacementDriver, T> work) {
         ServerCallStreamObserver<T> call = cancellable(observer);
-        var unused =
-                node.confirmLeadership()
-                        .whenComplete((driver, failure) -> {
-                            if (failure != null) {
-                                call.onError(PdStatusMapper.of(failure));
-                            } else {
-                                complete(call, () -> work.apply(driver));
-                            }
-                        });
+        node.confirmLeadership()
+                .whenComplete((driver, failure) -> {
+                    if (failure != null) {
+                        call.onError(PdStatusMapper.of(failure));
+                    } else {
+                        complete(call, () -> work.apply(driver));
+                    }
+                });
     }
 
     /** Sets a cancel handler. Without one, responding to a cancelled call throws. */

@@ -65,7 +65,7 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
             }
             pending.add(new Pending(request.getCount(), confirmed));
         }
-        var unused = confirmed.whenComplete((unused2, unused3) -> respondToConfirmed());
+        confirmed.whenComplete((unused2, unused3) -> respondToConfirmed());
     }
 
     private synchronized void respondToConfirmed() {

@@ -113,7 +113,7 @@ public final class WriteThrottle implements AutoCloseable {
             return Futures.started(proposal);
         }
         CompletableFuture<Boolean> due = new CompletableFuture<>();
-        var unused = timer.after(delayNanos, () -> due.complete(true));
+        timer.after(delayNanos, () -> due.complete(true));
         return due.thenCompose(unused2 -> proposal.get());
     }
 

@@ -120,7 +120,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     /** Otherwise the first request would read them from disk on an event loop. */
     private void loadTransactions() {
-        var unused = kv.transactions();
+        kv.transactions();
     }
 
     private void resetClockToStoredTime() {

@@ -169,7 +169,7 @@ public final class ConfChangeCoordinator {
         if (isNew
                 && !first.equals(region.self())
                 && initialTransfers.add(region.id(), 1) < MAX_INITIAL_TRANSFERS) {
-            var unused = transferLeader(region, first.getStoreId());
+            transferLeader(region, first.getStoreId());
         }
     }
 

@@ -139,7 +139,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
             respond();
             return;
         }
-        var unused = loop.offload(replica.group()::startFirstElection);
+        loop.offload(replica.group()::startFirstElection);
         enter(
                 State.ELECTING_CHILD,
                 loop.until(ELECTION_WAIT, () -> replica.state().leader() != null),

@@ -84,17 +84,16 @@ public record ReplicaFlusher(
                         : new CompletableFuture<>();
         for (Peer peer : region.getPeersList()) {
             if (peer.getStoreId() != storeId) {
-                var unused =
-                        otherStores
-                                .flush(id, peer, index)
-                                .whenComplete((unused2, failure) -> {
-                                    if (failure == null && missing.decrementAndGet() == 0) {
-                                        others.complete(null);
-                                    } else if (failure != null
-                                            && toleratedFailures.getAndDecrement() == 0) {
-                                        others.completeExceptionally(failure);
-                                    }
-                                });
+                otherStores
+                        .flush(id, peer, index)
+                        .whenComplete((unused2, failure) -> {
+                            if (failure == null && missing.decrementAndGet() == 0) {
+                                others.complete(null);
+                            } else if (failure != null
+                                    && toleratedFailures.getAndDecrement() == 0) {
+                                others.completeExceptionally(failure);
+                            }
+                        });
             }
         }
         Peer self = Objects.requireNonNull(RegionDescriptors.peerOn(region, storeId));

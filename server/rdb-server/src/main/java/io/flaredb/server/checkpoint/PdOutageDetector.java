@@ -56,7 +56,7 @@ final class PdOutageDetector {
 
     private boolean reachesLeader(long clusterId) {
         try {
-            var unused = pd.stores(clusterId);
+            pd.stores(clusterId);
             return true;
         } catch (PdException e) {
             return false;

@@ -288,7 +288,7 @@ public final class ConsistencyChecker {
                         .map(Finding::report)
                         .sorted(
                                 Comparator.comparing(Inconsistency::getRebuilding)
-                                        .thenComparing(Inconsistency::getRegionId))
+                                        .thenComparingLong(Inconsistency::getRegionId))
                         .limit(MAX_REPORTED_FINDINGS)
                         .toList();
         triggerHeartbeat.run();

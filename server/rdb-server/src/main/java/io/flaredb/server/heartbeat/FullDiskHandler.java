@@ -63,6 +63,6 @@ final class FullDiskHandler {
         }
         // A random choice avoids retrying a lagging follower every time.
         long storeId = successors.get(scheduler.random().nextInt(successors.size())).storeId();
-        var unused = confChanges.transferLeader(region, storeId); // the next check retries
+        confChanges.transferLeader(region, storeId); // the next check retries
     }
 }

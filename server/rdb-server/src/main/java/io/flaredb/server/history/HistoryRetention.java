@@ -108,9 +108,8 @@ public final class HistoryRetention implements AutoCloseable {
         histories.add(history);
         if (!started && !thread.isShutdown()) {
             started = true;
-            var unused =
-                    thread.scheduleWithFixedDelay(
-                            this::onTick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+            thread.scheduleWithFixedDelay(
+                    this::onTick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 

@@ -125,7 +125,7 @@ final class StoredHistory {
         WriteSet writes = new WriteSet();
         writes.add(new RangeDeletion(ColumnFamily.HISTORY, keys));
         writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), summary.encode()));
-        var unused = addRecords(writes, new Tail(summary.end(), 0), events, timeMillis);
+        addRecords(writes, new Tail(summary.end(), 0), events, timeMillis);
         return writes;
     }
 

@@ -131,7 +131,7 @@ public final class LeaseMonitor implements AutoCloseable {
 
     /** Follows a replica. Call it when the replica has started and whenever its tenure changes. */
     public void onRegionChanged(RegionPeer region) {
-        var unused = currentCleaner(region);
+        currentCleaner(region);
     }
 
     /**

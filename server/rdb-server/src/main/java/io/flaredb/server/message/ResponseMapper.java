@@ -136,7 +136,7 @@ public final class ResponseMapper {
             case CommandResult.Incremented(long version, long value) ->
                     response.setIncremented(
                             Incremented.newBuilder().setVersion(version).setValue(value));
-            case CommandResult.NotAnInteger unused ->
+            case CommandResult.NotAnInteger() ->
                     response.setNotAnInteger(NotAnInteger.getDefaultInstance());
             case CommandResult.Overflow(long currentValue) ->
                     response.setOverflow(
@@ -181,7 +181,7 @@ public final class ResponseMapper {
             case CommandResult.BatchSwapped unused -> throw reusedRequestId(result);
             case CommandResult.BatchConflict unused -> throw reusedRequestId(result);
             case CommandResult.Incremented unused -> throw reusedRequestId(result);
-            case CommandResult.NotAnInteger unused -> throw reusedRequestId(result);
+            case CommandResult.NotAnInteger() -> throw reusedRequestId(result);
             case CommandResult.Overflow unused -> throw reusedRequestId(result);
             case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
             case CommandResult.Opaque unused -> throw reusedRequestId(result);
@@ -202,7 +202,7 @@ public final class ResponseMapper {
             case CommandResult.Swapped unused -> throw reusedRequestId(result);
             case CommandResult.Conflict unused -> throw reusedRequestId(result);
             case CommandResult.Incremented unused -> throw reusedRequestId(result);
-            case CommandResult.NotAnInteger unused -> throw reusedRequestId(result);
+            case CommandResult.NotAnInteger() -> throw reusedRequestId(result);
             case CommandResult.Overflow unused -> throw reusedRequestId(result);
             case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
             case CommandResult.Opaque unused -> throw reusedRequestId(result);
@@ -334,14 +334,14 @@ public final class ResponseMapper {
             case CommandResult.BatchSwapped unused -> response.setBatch(casBatch(result));
             case CommandResult.BatchConflict unused -> response.setBatch(casBatch(result));
             case CommandResult.Incremented unused -> response.setIncrement(casIncrement(result));
-            case CommandResult.NotAnInteger unused -> response.setIncrement(casIncrement(result));
+            case CommandResult.NotAnInteger() -> response.setIncrement(casIncrement(result));
             case CommandResult.Overflow unused -> response.setIncrement(casIncrement(result));
             case CommandResult.LeaseGranted unused -> response.setLeaseGrant(leaseGrant(result));
             case CommandResult.TooManyLeases unused -> response.setLeaseGrant(leaseGrant(result));
             case CommandResult.LeaseDenied unused ->
                     response.setNotApplied(NotApplied.getDefaultInstance());
             case CommandResult.Committed unused -> response.setCommit(commit(result));
-            case CommandResult.Aborted unused -> response.setCommit(commit(result));
+            case CommandResult.Aborted() -> response.setCommit(commit(result));
             case CommandResult.IncrementFailed unused -> response.setCommit(commit(result));
             case CommandResult.LeasesRenewed unused -> throw reusedRequestId(result);
             case CommandResult.Prepared unused -> throw reusedRequestId(result);
@@ -364,7 +364,7 @@ public final class ResponseMapper {
         return switch (applied) {
             case DedupResult.Applied(CommandResult result) -> result;
             case DedupResult.Duplicate(CommandResult result) -> result;
-            case DedupResult.Fenced unused -> throw reusedRequestId(applied);
+            case DedupResult.Fenced() -> throw reusedRequestId(applied);
             case DedupResult.Expired unused -> throw reusedRequestId(applied);
         };
     }

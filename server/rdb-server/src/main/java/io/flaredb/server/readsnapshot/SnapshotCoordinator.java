@@ -199,7 +199,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
     private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {
         (failure == null ? succeeded : failed).increment();
         cutting.put(range, failure == null ? "" : String.valueOf(failure.getMessage()));
-        var unused = loop.schedule(MIN_INTERVAL, () -> cutWhileRequested(range));
+        loop.schedule(MIN_INTERVAL, () -> cutWhileRequested(range));
     }
 
     private synchronized String lastFailure(KeyRange range) {

@@ -69,7 +69,7 @@ final class SnapshotCut extends Procedure<Long> {
 
     private void limitRate() {
         CompletableFuture<Boolean> allowed = new CompletableFuture<>();
-        var unused = loop.schedule(Duration.ofMillis(delayMillis), () -> allowed.complete(true));
+        loop.schedule(Duration.ofMillis(delayMillis), () -> allowed.complete(true));
         enter(
                 State.RATE_LIMITING,
                 allowed,
@@ -126,9 +126,8 @@ final class SnapshotCut extends Procedure<Long> {
                         sendToAll(request(Step.STEP_ABORT)).toArray(CompletableFuture<?>[]::new));
         if (timestamp != 0) {
             var everyHandle = new SnapshotHandle("", 0, 0, false);
-            var unused =
-                    aborted.handle((unused2, unused3) -> true)
-                            .thenCompose(unused2 -> protocol.release(timestamp, everyHandle));
+            aborted.handle((unused2, unused3) -> true)
+                    .thenCompose(unused2 -> protocol.release(timestamp, everyHandle));
         }
     }
 
@@ -140,9 +139,8 @@ final class SnapshotCut extends Procedure<Long> {
                 CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new))
                         .thenApply(unused -> sent.stream().map(CompletableFuture::join).toList());
         for (var each : sent) {
-            var unused =
-                    each.handle((unused2, failure) ->
-                            failure != null && all.completeExceptionally(failure));
+            each.handle(
+                    (unused2, failure) -> failure != null && all.completeExceptionally(failure));
         }
         return all;
     }

@@ -104,12 +104,8 @@ public final class SnapshotParticipant implements AutoCloseable {
 
     /** Starts to expire pins. */
     public void start() {
-        var unused =
-                scheduler.scheduleWithFixedDelay(
-                        this::sweep,
-                        SWEEP_INTERVAL_MILLIS,
-                        SWEEP_INTERVAL_MILLIS,
-                        TimeUnit.MILLISECONDS);
+        scheduler.scheduleWithFixedDelay(
+                this::sweep, SWEEP_INTERVAL_MILLIS, SWEEP_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     private void sweep() {

@@ -182,15 +182,14 @@ final class WriteHold {
     }
 
     private void enter(State next, Duration timeout) {
-        var unused =
-                thread.schedule(
-                        () -> {
-                            if (state == next) {
-                                abort();
-                            }
-                        },
-                        timeout.toNanos(),
-                        TimeUnit.NANOSECONDS);
+        thread.schedule(
+                () -> {
+                    if (state == next) {
+                        abort();
+                    }
+                },
+                timeout.toNanos(),
+                TimeUnit.NANOSECONDS);
         state = next;
         stateStartNanos = nanoClock.getAsLong();
     }
@@ -230,11 +229,10 @@ final class WriteHold {
                                     + " has not finished",
                             null));
         } else {
-            var unused =
-                    thread.schedule(
-                            () -> poll(remaining, isReady, ready),
-                            POLL_INTERVAL.toNanos(),
-                            TimeUnit.NANOSECONDS);
+            thread.schedule(
+                    () -> poll(remaining, isReady, ready),
+                    POLL_INTERVAL.toNanos(),
+                    TimeUnit.NANOSECONDS);
         }
     }
 

@@ -224,14 +224,14 @@ public final class RegionRecoverer {
             case RaftCommand.InEpoch inEpoch -> casKeysWrittenBy(inEpoch.command());
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
             case RaftCommand.ResolveWrite unused -> Stream.empty();
-            case RaftCommand.Tick unused -> Stream.empty();
+            case RaftCommand.Tick() -> Stream.empty();
             case RaftCommand.PinCommand unused -> Stream.empty();
             case RaftCommand.Expire unused -> Stream.empty();
             case RaftCommand.ExpireAttached unused -> Stream.empty();
             case RaftCommand.ExpireSessions unused -> Stream.empty();
             case RaftCommand.ExpireAllSessions unused -> Stream.empty();
             case RaftCommand.RaiseVersionBase unused -> Stream.empty();
-            case RaftCommand.MarkWatched unused -> Stream.empty();
+            case RaftCommand.MarkWatched() -> Stream.empty();
             case RaftCommand.UpdateRegion unused -> Stream.empty();
             case RaftCommand.ChangeRange unused -> Stream.empty();
             case RaftCommand.InheritDeadlineOffsets unused -> Stream.empty();

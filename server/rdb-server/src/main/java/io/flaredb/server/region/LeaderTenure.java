@@ -91,7 +91,7 @@ public final class LeaderTenure {
 
     /** Runs an action when this period ends, or now if it has ended. The action must not block. */
     public void whenEnded(Runnable action) {
-        var unused = ended.thenRun(action);
+        ended.thenRun(action);
     }
 
     /**

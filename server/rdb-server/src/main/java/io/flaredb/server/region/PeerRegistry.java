@@ -432,7 +432,7 @@ public final class PeerRegistry {
         }
 
         leaders = Suppliers.memoize(this::indexLeaders);
-        var unused = peer.tenure(); // ends the previous one
+        peer.tenure(); // ends the previous one
         onChange.accept(peer);
         changed.add(peer);
         reportChanges.run();

@@ -157,7 +157,7 @@ public final class RegionProposer {
      */
     public void announceCommit() {
         if (region.isLeader()) {
-            var unused = region.propose(new RaftCommand.Tick());
+            region.propose(new RaftCommand.Tick());
         }
     }
 }

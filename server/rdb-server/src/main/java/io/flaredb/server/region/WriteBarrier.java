@@ -51,7 +51,7 @@ public final class WriteBarrier {
         public void pauseWrites() {
             pausesWrites = true;
             readGates.add(readGate);
-            var unused = readGate.thenRun(() -> readGates.remove(readGate));
+            readGate.thenRun(() -> readGates.remove(readGate));
             resumeReadsIfDrained();
         }
 
@@ -126,7 +126,7 @@ public final class WriteBarrier {
         writesInFlight.incrementAndGet(); // before reading holds; a pause uses the opposite order
         if (holds.isEmpty() || holds.stream().noneMatch(delays)) {
             CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
-            var unused = outcome.whenComplete((unused2, unused3) -> leave());
+            outcome.whenComplete((unused2, unused3) -> leave());
             return outcome;
         }
         leave();
@@ -179,7 +179,7 @@ public final class WriteBarrier {
                     !(write.isRenewal() || write.command() instanceof Command.TransactionCommand);
             case RaftCommand.InEpoch wrapped -> isDelayed(wrapped.command());
             case RaftCommand.PinCommand unused -> false;
-            case RaftCommand.Tick unused -> false;
+            case RaftCommand.Tick() -> false;
             default -> true;
         };
     }

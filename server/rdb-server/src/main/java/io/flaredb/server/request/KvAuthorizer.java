@@ -180,7 +180,7 @@ public final class KvAuthorizer {
                     case CommandResult.BatchSwapped unused -> true;
                     case CommandResult.BatchConflict unused -> true;
                     case CommandResult.Incremented unused -> true;
-                    case CommandResult.NotAnInteger unused -> true;
+                    case CommandResult.NotAnInteger() -> true;
                     case CommandResult.Opaque unused -> true;
                     case CommandResult.Overflow unused -> true;
                 };

@@ -67,7 +67,7 @@ final class RestoreOperations {
     private KvOperation<ExportExtensionsResponse> exportExtensions(
             ExportExtensionsRequest request, CallerIdentity caller) {
         authorizer.requireClusterAdmin(KvMethod.EXPORT_EXTENSIONS.name(), caller);
-        var unused = regionOf(request.getContext());
+        regionOf(request.getContext());
         if (request.getContext().getSnapshotTimestamp() == 0) {
             throw new IllegalArgumentException(
                     "snapshot_timestamp is 0; an export must name a snapshot");

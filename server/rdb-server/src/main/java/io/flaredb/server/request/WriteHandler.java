@@ -311,7 +311,7 @@ final class WriteHandler {
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
             case ApplyResult.Completed(DedupResult result) -> result;
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
-            case ApplyResult.Blocked unused -> throw new BlockedException();
+            case ApplyResult.Blocked() -> throw new BlockedException();
             default ->
                     throw new IllegalStateException(
                             "unexpected result of a client command: " + applied);

@@ -40,8 +40,7 @@ final class FinishBatcher {
             TransactionTable table, Supplier<CompletableFuture<R>> proposal) {
         if (!isScheduled) {
             try {
-                var unused =
-                        timer.schedule(this::flushAll, MAX_DELAY.toNanos(), TimeUnit.NANOSECONDS);
+                timer.schedule(this::flushAll, MAX_DELAY.toNanos(), TimeUnit.NANOSECONDS);
             } catch (RejectedExecutionException closed) {
                 throw RegionErrors.serverIsBusy();
             }

@@ -273,7 +273,7 @@ public final class LockWaitQueue {
         if (reserved == null) {
             return CompletableFuture.failedFuture(new BlockedException());
         }
-        var unused = waiter.removed.thenRun(() -> reserved.release(sizeBytes));
+        waiter.removed.thenRun(() -> reserved.release(sizeBytes));
         if (!Futures.tryExecute(thread, () -> queueOf(table).add(waiter))) {
             waiter.reject();
         }

@@ -267,7 +267,7 @@ public final class TransactionCoordinator implements AutoCloseable {
         return switch (result) {
             case CommandResult.Committed unused -> committed;
             case CommandResult.BatchSwapped unused -> committed;
-            case CommandResult.Aborted unused -> conflicts;
+            case CommandResult.Aborted() -> conflicts;
             case CommandResult.BatchConflict unused -> conflicts;
             case null, default -> failed;
         };

@@ -113,11 +113,10 @@ final class WatchDispatcher {
             WatchSink sink) {
         Stream stream = new Stream(subscription, sink);
         loop.execute(() -> streams.add(stream));
-        var unused =
-                readable.whenCompleteAsync(
-                        (unused2, failure) ->
-                                stream.run(() -> stream.establish(tenure, failure, committed)),
-                        loop);
+        readable.whenCompleteAsync(
+                (unused2, failure) ->
+                        stream.run(() -> stream.establish(tenure, failure, committed)),
+                loop);
         return stream;
     }
 
@@ -144,31 +143,28 @@ final class WatchDispatcher {
 
     private void load(CatchUpReader<Stream, HistoryPosition, HistoryEvent>.Read read) {
         var first = read.first().backlog();
-        var unused =
-                pages.read(
-                                read.first().history().peer(),
-                                new CatchUpReader.Backlog<>(
-                                        first.range(), first.from(), read.until()),
-                                read.filter(),
-                                HISTORY_PAGE_BYTES)
-                        .whenCompleteAsync(
-                                (page, error) -> {
-                                    if (error == null && page.isPresent()) {
-                                        read.complete(
-                                                share(page.get()),
-                                                each ->
-                                                        each.equals(read.first())
-                                                                || !each.hasGap(
-                                                                        page.get().hasGap()));
-                                    } else {
-                                        read.fail();
-                                        read.watchers()
-                                                .forEach(each ->
-                                                        each.onLoadFailed(
-                                                                error, each.equals(read.first())));
-                                    }
-                                },
-                                loop);
+        pages.read(
+                        read.first().history().peer(),
+                        new CatchUpReader.Backlog<>(first.range(), first.from(), read.until()),
+                        read.filter(),
+                        HISTORY_PAGE_BYTES)
+                .whenCompleteAsync(
+                        (page, error) -> {
+                            if (error == null && page.isPresent()) {
+                                read.complete(
+                                        share(page.get()),
+                                        each ->
+                                                each.equals(read.first())
+                                                        || !each.hasGap(page.get().hasGap()));
+                            } else {
+                                read.fail();
+                                read.watchers()
+                                        .forEach(each ->
+                                                each.onLoadFailed(
+                                                        error, each.equals(read.first())));
+                            }
+                        },
+                        loop);
     }
 
     private static SharedPage<HistoryPosition, HistoryEvent> share(HistoryPage page) {
@@ -353,9 +349,8 @@ final class WatchDispatcher {
                 watcher.resumeAt(subscription.position(), pages.logEnd(region.peer()));
             }
             if (committed != null) {
-                var unused =
-                        committed.whenCompleteAsync(
-                                (unused2, error) -> run(() -> startSync(region, error)), loop);
+                committed.whenCompleteAsync(
+                        (unused2, error) -> run(() -> startSync(region, error)), loop);
             }
         }
 
@@ -465,14 +460,13 @@ final class WatchDispatcher {
                 return;
             }
             scans++;
-            var unused =
-                    pages.read(current.region().peer(), current.beginScan(), responseBytes())
-                            .whenCompleteAsync(
-                                    (page, error) -> {
-                                        scans--;
-                                        run(() -> onScanned(current, page, error));
-                                    },
-                                    loop);
+            pages.read(current.region().peer(), current.beginScan(), responseBytes())
+                    .whenCompleteAsync(
+                            (page, error) -> {
+                                scans--;
+                                run(() -> onScanned(current, page, error));
+                            },
+                            loop);
         }
 
         private void onScanned(

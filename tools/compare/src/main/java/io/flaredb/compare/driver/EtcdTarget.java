@@ -219,8 +219,7 @@ final class EtcdTarget extends ComparedTarget {
 
         @Override
         public void close() {
-            var unused =
-                    leases.leaseRevoke(
+            leases.leaseRevoke(
                             LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
         }
     }

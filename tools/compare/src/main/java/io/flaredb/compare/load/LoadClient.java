@@ -93,7 +93,7 @@ public final class LoadClient {
             throws Exception {
         ScenarioRunner runner = new ScenarioRunner(connect(connector, load), servers(), load);
         JitMonitor jit = JitMonitor.ofTrial();
-        var unused = jit.nextShare();
+        jit.nextShare();
         LoadResult result = runner.run(scenario, Duration.ZERO, load.cold());
         System.out.println(
                 ScenarioResult.of(scenario, result, Duration.ZERO, jit.nextShare()).toLine());

@@ -107,8 +107,7 @@ final class BareRaftNode {
             LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
             if (group.state().role() == GroupState.Role.LEADER) {
                 // A failed transfer is retried in the next iteration.
-                var unused =
-                        group.transferLeadership(first).handle((unused2, unused3) -> true).join();
+                group.transferLeadership(first).handle((unused2, unused3) -> true).join();
             }
         }
     }

@@ -172,7 +172,7 @@ public final class RegionLocator {
     private CompletableFuture<Route> lookUp(Bytes key, Deadline deadline) {
         if (deadline.timeoutNanos() < LOOKUP_TIMEOUT.toNanos()) {
             // Other operations share the lookup, so a short timeout must end only this one's wait.
-            var unused = lookups.join(() -> requestRoute(key, Deadline.after(lookupTimeout)));
+            lookups.join(() -> requestRoute(key, Deadline.after(lookupTimeout)));
         }
         return lookups.join(() -> requestRoute(key, deadline), deadline, placement::describeTimeout)
                 .thenCompose(found ->

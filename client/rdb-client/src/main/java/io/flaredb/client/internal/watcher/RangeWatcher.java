@@ -558,7 +558,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
             long number = lastSync.get() + 1;
             syncs.put(number, synced);
             lastSync.set(number);
-            var unused = synced.whenComplete((done, error) -> syncs.remove(number));
+            synced.whenComplete((done, error) -> syncs.remove(number));
         }
         manager.timer()
                 .poll(

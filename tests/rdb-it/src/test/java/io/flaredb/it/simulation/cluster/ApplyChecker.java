@@ -62,8 +62,8 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
             case ApplyResult.Batch(var parts) -> parts.forEach(this::count);
             case ApplyResult.Completed(DedupResult.Duplicate unused) ->
                     world.reached("entry deduplicated");
-            case ApplyResult.WrongRange unused -> world.reached("entry has an old epoch");
-            case ApplyResult.Blocked unused -> world.reached("entry blocked");
+            case ApplyResult.WrongRange() -> world.reached("entry has an old epoch");
+            case ApplyResult.Blocked() -> world.reached("entry blocked");
             default -> {}
         }
     }

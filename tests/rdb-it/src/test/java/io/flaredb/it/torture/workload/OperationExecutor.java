@@ -206,7 +206,7 @@ public final class OperationExecutor {
     private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
         return switch (outcome) {
             case WriteOutcome.Written unused -> new Result.Completed<>(outcome);
-            case WriteOutcome.NotApplied unused -> new Result.NoEffect<>();
+            case WriteOutcome.NotApplied() -> new Result.NoEffect<>();
             case WriteOutcome.PartiallyWritten unused -> new Result.Unknown<>();
             case WriteOutcome.PartiallyDeleted unused -> new Result.Unknown<>();
             default ->
