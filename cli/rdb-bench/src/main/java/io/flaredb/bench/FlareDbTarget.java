@@ -81,10 +81,9 @@ public final class FlareDbTarget implements Target {
     }
 
     private static OptionalLong newVersion(CasResult result) {
-        return switch (result) {
-            case CasResult.Swapped(long version) -> OptionalLong.of(version);
-            case CasResult.Conflict unused -> OptionalLong.empty();
-        };
+        return result instanceof CasResult.Swapped(long version)
+                ? OptionalLong.of(version)
+                : OptionalLong.empty();
     }
 
     @Override

@@ -5,21 +5,10 @@ import java.time.Duration;
 /** Receives progress updates from a load. Called on the thread that runs the load. */
 public interface ProgressListener {
     /** A listener that ignores all updates. */
-    ProgressListener NONE =
-            new ProgressListener() {
-                @Override
-                public void preparing(Workload workload) {}
-
-                @Override
-                public void prepared(Workload workload, int keys, int total) {}
-
-                @Override
-                public void running(
-                        LoadOptions options, boolean measured, Duration since, double perSecond) {}
-            };
+    ProgressListener NONE = new ProgressListener() {};
 
     /** Called before the keys that the workload needs, if any, are preloaded. */
-    void preparing(Workload workload);
+    default void preparing(Workload workload) {}
 
     /**
      * Called for each key or batch of keys during preloading.
@@ -27,7 +16,7 @@ public interface ProgressListener {
      * @param keys the approximate number of keys written so far
      * @param total the total number of keys
      */
-    void prepared(Workload workload, int keys, int total);
+    default void prepared(Workload workload, int keys, int total) {}
 
     /**
      * Called several times per second while the load runs.
@@ -36,5 +25,5 @@ public interface ProgressListener {
      * @param since the time since the current phase started
      * @param perSecond successful operations per second since the previous call
      */
-    void running(LoadOptions options, boolean measured, Duration since, double perSecond);
+    default void running(LoadOptions options, boolean measured, Duration since, double perSecond) {}
 }

@@ -16,7 +16,6 @@ import java.io.PrintStream;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine;
@@ -165,7 +164,7 @@ final class ErrorReporter {
     }
 
     private static String unknownCommand(String argument, CommandSpec group) {
-        Set<String> commands = CommandGroup.commandsOf(group);
+        List<String> commands = CommandGroup.commandsOf(group);
         if (commands.isEmpty()) {
             return "unexpected argument '" + argument + "'";
         }

@@ -5,15 +5,16 @@ import io.flaredb.cli.logging.LogLevel;
 import io.flaredb.cli.logging.Logging;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.rpc.RpcChannel;
 import java.io.PrintWriter;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.ArgSpec;
+import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 
 /** The entry point of the {@code flaredb} command. */
@@ -81,13 +82,16 @@ public final class Main {
 
     private static CommandLine configure(
             CommandLine command, CliEnvironment environment, ErrorReporter errors) {
-        return command.setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
+        return Converters.install(command)
+                .setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(environment.err(), true, StandardCharsets.UTF_8))
                 .setExpandAtFiles(false) // a key may start with @
-                .registerConverter(Path.class, new Converters.FilePath())
                 .setPosixClusteredShortOptionsAllowed(false)
                 .setParameterExceptionHandler((failure, given) -> errors.usage(failure))
-                .setExecutionExceptionHandler((failure, line, parsed) -> errors.execution(failure));
+                .setExecutionExceptionHandler((failure, line, parsed) ->
+                        failure instanceof UsageException
+                                ? errors.usage(new ParameterException(line, failure.getMessage()))
+                                : errors.execution(failure));
     }
 
     /**

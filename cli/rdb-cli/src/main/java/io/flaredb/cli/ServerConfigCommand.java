@@ -9,9 +9,10 @@ import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.OutputFormat;
-import java.nio.file.Path;
+import io.flaredb.cli.output.UsageException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -20,7 +21,6 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 import picocli.CommandLine.Unmatched;
 
@@ -42,9 +42,8 @@ abstract class ServerConfigCommand implements Callable<Integer> {
     @Option(
             names = {"-o", "--output"},
             paramLabel = "FORMAT",
-            converter = Converters.OutputFormats.class,
-            completionCandidates = Converters.OutputFormats.class,
             description = "Output format: text or json. Default: text.")
+    @SuppressWarnings("UnusedVariable") // read by ClientOptions.outputFormat
     private @Nullable OutputFormat format;
 
     @Unmatched private List<String> arguments = new ArrayList<>();
@@ -54,14 +53,12 @@ abstract class ServerConfigCommand implements Callable<Integer> {
         boolean named = !arguments.isEmpty() && !arguments.getFirst().startsWith("-");
         CommandLine server = serverCommand(named ? arguments.removeFirst() : DEFAULT_COMMAND);
         if (server.parseArgs(arguments.toArray(String[]::new)).hasSubcommand()) {
-            throw new ParameterException(spec.commandLine(), "expected only options of a server");
+            throw new UsageException("expected only options of a server");
         }
         DaemonCommand command = server.getCommand();
         Output output =
                 new Output(
-                        CliEnvironment.of(spec),
-                        format != null ? format : ClientOptions.outputFormat(spec),
-                        Encoding.UTF8);
+                        CliEnvironment.of(spec), ClientOptions.outputFormat(spec), Encoding.UTF8);
         run(server.getCommandName(), command, command.configure(), output);
         return ExitCode.OK.number();
     }
@@ -71,12 +68,10 @@ abstract class ServerConfigCommand implements Callable<Integer> {
             if (type.getAnnotation(Command.class).name().equals(name)) {
                 CommandLine server = new CommandLine(type);
                 spec.commandLine().addSubcommand(server);
-                return server.setExpandAtFiles(false)
-                        .registerConverter(Path.class, new Converters.FilePath());
+                return Converters.install(server).setExpandAtFiles(false);
             }
         }
-        throw new ParameterException(
-                spec.commandLine(),
+        throw new UsageException(
                 "'%s' is not one of dev, node, pd, server; name a file with --config"
                         .formatted(name));
     }
@@ -89,16 +84,13 @@ abstract class ServerConfigCommand implements Callable<Integer> {
             customSynopsis = "flaredb config check" + ARGUMENTS,
             description = "Validate a server's configuration without starting it.")
     static final class Check extends ServerConfigCommand {
-        record CheckJson(String command, boolean valid) {}
 
         @Override
         void run(String name, DaemonCommand command, Configuration configuration, Output output) {
             command.check(configuration);
-            if (output.isJson()) {
-                output.json(new CheckJson(name, true));
-            } else {
-                output.line("the configuration is valid for 'flaredb " + name + "'");
-            }
+            output.result(
+                    new JsonFields().add("command", name).add("valid", true),
+                    "the configuration is valid for 'flaredb " + name + "'");
         }
     }
 
@@ -107,25 +99,21 @@ abstract class ServerConfigCommand implements Callable<Integer> {
             customSynopsis = "flaredb config print" + ARGUMENTS,
             description = "Print a server's configuration as TOML, with each value's source.")
     static final class Print extends ServerConfigCommand {
-        record SettingJson(String key, String value, String layer, String source) {
-            SettingJson(Setting setting) {
-                this(
-                        setting.key().name(),
-                        setting.value(),
-                        Converters.Choice.name(setting.layer()),
-                        setting.source());
-            }
-        }
 
-        record PrintJson(String command, List<SettingJson> settings) {}
+        private static JsonFields json(Setting setting) {
+            return new JsonFields()
+                    .add("key", setting.key().name())
+                    .add("value", setting.value())
+                    .add("layer", setting.layer())
+                    .add("source", setting.source());
+        }
 
         @Override
         void run(String name, DaemonCommand command, Configuration configuration, Output output) {
             if (output.isJson()) {
-                output.json(
-                        new PrintJson(
-                                name,
-                                configuration.settings().stream().map(SettingJson::new).toList()));
+                List<JsonFields> settings =
+                        configuration.settings().stream().map(Print::json).toList();
+                output.json(new JsonFields().add("command", name).add("settings", settings));
                 return;
             }
             output.line("# flaredb " + name);

@@ -4,8 +4,6 @@ import com.google.gson.FieldNamingPolicy;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonObject;
-import com.google.gson.annotations.SerializedName;
-import io.flaredb.bench.DataSet;
 import io.flaredb.bench.Latencies;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
@@ -15,13 +13,15 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serializes a benchmark {@link Report} as JSON. The nested records define the schema; their
- * component names become snake-case field names.
+ * Serializes a benchmark {@link Report} as JSON. The components of records become snake-case
+ * fields.
  */
 public final class JsonReport {
     /**
@@ -36,53 +36,7 @@ public final class JsonReport {
                     .serializeNulls()
                     .create();
 
-    private record ReportJson(
-            String schema,
-            String started,
-            String target,
-            int clients,
-            Machine machine,
-            DataSet data,
-            List<ResultJson> results,
-            List<SummaryJson> summary) {}
-
-    private record ResultJson(
-            String workload,
-            int inFlight,
-            @Nullable Integer rate,
-            double measureSeconds,
-            double warmUpSeconds,
-            boolean steady,
-            long operations,
-            long conflicts,
-            long failures,
-            long late,
-            long notSent,
-            @Nullable String firstFailure,
-            double seconds,
-            double perSecond,
-            LatencyJson latencyUs,
-            @Nullable Double serverCpuUsPerOp,
-            @Nullable Double clientCpuUsPerOp,
-            List<List<Double>> percentiles,
-            List<WindowJson> windows) {}
-
-    private record SummaryJson(
-            String workload,
-            int inFlight,
-            @Nullable Integer rate,
-            int runs,
-            ThroughputJson perSecond,
-            LatencyJson latencyUs,
-            @Nullable Double serverCpuUsPerOp,
-            @Nullable Double clientCpuUsPerOp,
-            long failures,
-            long notSent) {}
-
     private record ThroughputJson(double median, double min, double max) {}
-
-    private record LatencyJson(
-            double p50, double p90, double p99, @SerializedName("p99.9") double p999, double max) {}
 
     private record WindowJson(double endSeconds, double perSecond, double p99Us) {}
 
@@ -107,76 +61,80 @@ public final class JsonReport {
         return workload.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
-    private static ReportJson toJson(Report report) {
-        return new ReportJson(
-                SCHEMA,
-                report.started().toString(),
-                report.target(),
-                report.clients(),
-                report.machine(),
-                report.set(),
-                report.results().stream().map(JsonReport::toJson).toList(),
-                report.summaries().stream().map(JsonReport::toJson).toList());
+    private static Map<String, @Nullable Object> toJson(Report report) {
+        Map<String, @Nullable Object> json = new LinkedHashMap<>();
+        json.put("schema", SCHEMA);
+        json.put("started", report.started().toString());
+        json.put("target", report.target());
+        json.put("clients", report.clients());
+        json.put("machine", report.machine());
+        json.put("data", report.set());
+        json.put("results", report.results().stream().map(JsonReport::toJson).toList());
+        json.put("summary", report.summaries().stream().map(JsonReport::toJson).toList());
+        return json;
     }
 
-    private static ResultJson toJson(LoadResult result) {
-        LoadOptions options = result.options();
-        return new ResultJson(
-                name(options.workload()),
-                options.inFlight(),
-                rate(options),
-                seconds(options.duration()),
-                seconds(result.warmedUp()),
-                result.steady(),
-                result.operations(),
-                result.conflicts(),
-                result.failures(),
-                result.late(),
-                result.notSent(),
-                result.firstFailure(),
-                seconds(result.elapsed()),
-                result.perSecond(),
-                toJson(result.latencies()),
-                result.serverCpuMicros(),
-                result.clientCpuMicros(),
+    private static Map<String, @Nullable Object> toJson(LoadResult result) {
+        Map<String, @Nullable Object> json = toJson(result.options());
+        json.put("measure_seconds", seconds(result.options().duration()));
+        json.put("warm_up_seconds", seconds(result.warmedUp()));
+        json.put("steady", result.steady());
+        json.put("operations", result.operations());
+        json.put("conflicts", result.conflicts());
+        json.put("failures", result.failures());
+        json.put("late", result.late());
+        json.put("not_sent", result.notSent());
+        json.put("first_failure", result.firstFailure());
+        json.put("seconds", seconds(result.elapsed()));
+        json.put("per_second", result.perSecond());
+        json.put("latency_us", toJson(result.latencies()));
+        json.put("server_cpu_us_per_op", result.serverCpuMicros());
+        json.put("client_cpu_us_per_op", result.clientCpuMicros());
+        json.put(
+                "percentiles",
                 result.latencies().curve().stream()
                         .map(point -> List.of(point.percentile(), micros(point.latency())))
-                        .toList(),
-                result.windows().stream().map(JsonReport::toJson).toList());
+                        .toList());
+        json.put("windows", result.windows().stream().map(JsonReport::toJson).toList());
+        return json;
     }
 
-    private static SummaryJson toJson(Summary summary) {
+    private static Map<String, @Nullable Object> toJson(Summary summary) {
         LoadResult median = summary.median();
-        LoadOptions options = median.options();
-        return new SummaryJson(
-                name(options.workload()),
-                options.inFlight(),
-                rate(options),
-                summary.runs(),
+        Map<String, @Nullable Object> json = toJson(median.options());
+        json.put("runs", summary.runs());
+        json.put(
+                "per_second",
                 new ThroughputJson(
-                        median.perSecond(), summary.minPerSecond(), summary.maxPerSecond()),
-                toJson(median.latencies()),
-                median.serverCpuMicros(),
-                median.clientCpuMicros(),
-                summary.failures(),
-                summary.notSent());
+                        median.perSecond(), summary.minPerSecond(), summary.maxPerSecond()));
+        json.put("latency_us", toJson(median.latencies()));
+        json.put("server_cpu_us_per_op", median.serverCpuMicros());
+        json.put("client_cpu_us_per_op", median.clientCpuMicros());
+        json.put("failures", summary.failures());
+        json.put("not_sent", summary.notSent());
+        return json;
     }
 
-    private static LatencyJson toJson(Latencies latencies) {
-        return new LatencyJson(
-                micros(latencies.p50()),
-                micros(latencies.p90()),
-                micros(latencies.p99()),
-                micros(latencies.p999()),
-                micros(latencies.max()));
+    private static Map<String, @Nullable Object> toJson(Latencies latencies) {
+        Map<String, @Nullable Object> json = new LinkedHashMap<>();
+        json.put("p50", micros(latencies.p50()));
+        json.put("p90", micros(latencies.p90()));
+        json.put("p99", micros(latencies.p99()));
+        json.put("p99.9", micros(latencies.p999()));
+        json.put("max", micros(latencies.max()));
+        return json;
     }
 
     private static WindowJson toJson(Window window) {
         return new WindowJson(seconds(window.end()), window.perSecond(), micros(window.p99()));
     }
 
-    private static @Nullable Integer rate(LoadOptions options) {
-        return options.isFixedRate() ? options.perSecond() : null;
+    private static Map<String, @Nullable Object> toJson(LoadOptions options) {
+        Map<String, @Nullable Object> json = new LinkedHashMap<>();
+        json.put("workload", name(options.workload()));
+        json.put("in_flight", options.inFlight());
+        json.put("rate", options.isFixedRate() ? options.perSecond() : null);
+        return json;
     }
 
     private static double seconds(Duration duration) {

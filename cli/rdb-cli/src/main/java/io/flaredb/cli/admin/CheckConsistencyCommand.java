@@ -1,10 +1,10 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.HelpTexts;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
@@ -12,6 +12,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.ConsistencyReport.Computed;
 import io.flaredb.client.admin.RegionInfo;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,6 +22,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
@@ -48,7 +50,6 @@ final class CheckConsistencyCommand extends ClientCommand {
     @Parameters(
             arity = "0..1",
             paramLabel = "REGION",
-            converter = Converters.Unsigned64.class,
             description = HelpTexts.REGION + " Default: all regions.")
     private @Nullable Long region;
 
@@ -63,11 +64,7 @@ final class CheckConsistencyCommand extends ClientCommand {
                 region != null
                         ? List.of(db.cluster().checkRegion(region))
                         : checkAll(db.cluster()::regions, db.cluster()::checkRegion);
-        if (output.isJson()) {
-            output.json(json(checks));
-        } else {
-            table(checks).lines().forEach(output::line);
-        }
+        output.result(json(checks), () -> output.table(table(checks)));
         CommandException failure = failure(checks);
         if (failure != null) {
             output.finish(); // print the results before the error
@@ -151,49 +148,49 @@ final class CheckConsistencyCommand extends ClientCommand {
     /** Returns whether the replicas that were checked hold different data. */
     static boolean differ(ConsistencyReport check) {
         return check.replicas().stream()
-                        .filter(ConsistencyReport.Computed.class::isInstance)
-                        .map(ConsistencyReport.Computed.class::cast)
-                        .map(each ->
-                                new ConsistencyReport.Computed(
-                                        0, each.checksum(), each.rawKeys(), each.casKeys()))
+                        .flatMap(replica -> computed(replica).stream())
+                        .map(each -> List.of(each.checksum(), each.rawKeys(), each.casKeys()))
                         .distinct()
                         .count()
                 > 1;
     }
 
-    static Table table(List<ConsistencyReport> checks) {
-        Table table = new Table("REGION", "INDEX", "STORE", "CHECKSUM", "RAW", "CAS", "RESULT");
+    /** A row of the table. The replica has no result if it was not checked. */
+    private record Row(ConsistencyReport check, long store, Optional<Computed> result) {}
+
+    static Table<?> table(List<ConsistencyReport> checks) {
+        List<Row> rows = new ArrayList<>();
         for (ConsistencyReport check : checks) {
-            String compared = differ(check) ? "differs" : "same";
             for (ConsistencyReport.Replica replica : check.replicas()) {
-                List<String> row = new ArrayList<>();
-                row.add(Long.toUnsignedString(check.regionId()));
-                row.add(Long.toUnsignedString(check.index()));
-                row.add(Long.toUnsignedString(replica.storeId()));
-                switch (replica) {
-                    case ConsistencyReport.Computed computed -> {
-                        row.add(HexFormat.of().toHexDigits(computed.checksum()));
-                        row.add(Long.toUnsignedString(computed.rawKeys()));
-                        row.add(Long.toUnsignedString(computed.casKeys()));
-                        row.add(compared);
-                    }
-                    case ConsistencyReport.Missing missing ->
-                            row.addAll(List.of("-", "-", "-", "none"));
-                }
-                table.add(row);
+                rows.add(new Row(check, replica.storeId(), computed(replica)));
             }
         }
-        return table;
+        return new Table<>(rows)
+                .unsigned("REGION", row -> row.check().regionId())
+                .unsigned("INDEX", row -> row.check().index())
+                .unsigned("STORE", Row::store)
+                .column("CHECKSUM", row -> row.result().map(CheckConsistencyCommand::checksum))
+                .column("RAW", row -> row.result().map(Computed::rawKeys))
+                .column("CAS", row -> row.result().map(Computed::casKeys))
+                .column("RESULT", row -> row.result().isEmpty() ? "none" : verdict(row.check()));
+    }
+
+    private static String verdict(ConsistencyReport check) {
+        return differ(check) ? "differs" : "same";
+    }
+
+    private static Optional<Computed> computed(ConsistencyReport.Replica replica) {
+        return replica instanceof Computed result ? Optional.of(result) : Optional.empty();
+    }
+
+    private static String checksum(Computed replica) {
+        return HexFormat.of().toHexDigits(replica.checksum());
     }
 
     record ReportJson(@Nullable Boolean consistent, List<CheckedRegionJson> regions) {}
 
     record CheckedRegionJson(
-            Uint64 id, @Nullable Boolean consistent, long index, List<Record> replicas) {}
-
-    record ChecksumJson(Uint64 store, String checksum, long rawKeys, long casKeys) {}
-
-    record MissingReplicaJson(Uint64 store, String missing) {}
+            Uint64 id, @Nullable Boolean consistent, long index, List<JsonFields> replicas) {}
 
     static ReportJson json(List<ConsistencyReport> checks) {
         return new ReportJson(
@@ -215,17 +212,14 @@ final class CheckConsistencyCommand extends ClientCommand {
                 : checks.stream().anyMatch(CheckConsistencyCommand::differ) ? Boolean.FALSE : null;
     }
 
-    private static Record json(ConsistencyReport.Replica replica) {
-        Uint64 store = new Uint64(replica.storeId());
+    private static JsonFields json(ConsistencyReport.Replica replica) {
+        JsonFields json = new JsonFields().addUnsigned("store", replica.storeId());
         return switch (replica) {
-            case ConsistencyReport.Computed computed ->
-                    new ChecksumJson(
-                            store,
-                            HexFormat.of().toHexDigits(computed.checksum()),
-                            computed.rawKeys(),
-                            computed.casKeys());
-            case ConsistencyReport.Missing missing ->
-                    new MissingReplicaJson(store, missing.reason());
+            case Computed computed ->
+                    json.add("checksum", checksum(computed))
+                            .add("raw_keys", computed.rawKeys())
+                            .add("cas_keys", computed.casKeys());
+            case ConsistencyReport.Missing missing -> json.add("missing", missing.reason());
         };
     }
 }

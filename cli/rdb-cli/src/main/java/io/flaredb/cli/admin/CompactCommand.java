@@ -1,7 +1,6 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -31,11 +30,8 @@ final class CompactCommand extends ClientCommand {
     @Parameters(
             arity = "0..1",
             paramLabel = "STORE",
-            converter = Converters.Unsigned64.class,
             description = "The store ID, as shown by 'store list'. Default: all stores.")
     private @Nullable Long store;
-
-    record CompactionListJson(List<CompactionJson> stores) {}
 
     record CompactionJson(Uint64 id, long bytesBefore, long bytesAfter) {}
 
@@ -47,8 +43,7 @@ final class CompactCommand extends ClientCommand {
     @Override
     protected ExitCode run(FlareDb db, Output output) {
         if (store != null) {
-            print(List.of(db.cluster().compactStore(store)), output);
-            return ExitCode.OK;
+            return print(List.of(db.cluster().compactStore(store)), output);
         }
         List<CompactionResult> results = new ArrayList<>();
         List<String> problems = new ArrayList<>();
@@ -67,21 +62,13 @@ final class CompactCommand extends ClientCommand {
         return ExitCode.OK;
     }
 
-    private static void print(List<CompactionResult> results, Output output) {
-        if (output.isJson()) {
-            output.json(
-                    new CompactionListJson(results.stream().map(CompactCommand::json).toList()));
-            return;
-        }
-        Table table = new Table("STORE", "BEFORE", "AFTER");
-        for (CompactionResult result : results) {
-            table.add(
-                    List.of(
-                            Long.toUnsignedString(result.storeId()),
-                            Table.size(result.bytesBefore()),
-                            Table.size(result.bytesAfter())));
-        }
-        table.lines().forEach(output::line);
+    private static ExitCode print(List<CompactionResult> results, Output output) {
+        Table<CompactionResult> table =
+                new Table<>(results)
+                        .unsigned("STORE", CompactionResult::storeId)
+                        .column("BEFORE", result -> Table.size(result.bytesBefore()))
+                        .column("AFTER", result -> Table.size(result.bytesAfter()));
+        return output.list("stores", table, CompactCommand::json);
     }
 
     private static CompactionJson json(CompactionResult result) {

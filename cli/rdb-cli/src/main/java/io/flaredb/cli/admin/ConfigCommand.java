@@ -1,16 +1,18 @@
 package io.flaredb.cli.admin;
 
-import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.AtMost;
+import io.flaredb.cli.command.Between;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.pd.execution.SchedulingAdmin;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -26,55 +28,43 @@ import picocli.CommandLine.Parameters;
             ConfigCommand.UnprotectPrefix.class
         })
 public final class ConfigCommand extends CommandGroup {
-    record ConfigJson(
-            int replicas,
-            int pdMembers,
-            long maxStoreDownTimeMs,
-            int clusterVersion,
-            long regionMaxSizeBytes,
-            long regionMergeDelayMs,
-            List<Bytes> protectedPrefixes) {}
 
     @Command(name = "show", description = "Show the cluster's settings.")
     static final class ShowConfig extends ClientCommand {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             ClusterSettings settings = db.cluster().settings();
-            long downMillis = settings.maxStoreDownTime().toMillis();
-            if (output.isJson()) {
-                output.json(
-                        new ConfigJson(
-                                settings.replicas(),
-                                settings.pdMembers(),
-                                downMillis,
-                                settings.clusterVersion(),
-                                settings.regionMaxSizeBytes(),
-                                settings.regionMergeDelay().toMillis(),
-                                settings.protectedPrefixes()));
-                return ExitCode.OK;
-            }
-            Table table = new Table("SETTING", "VALUE");
-            table.add(List.of("replicas", String.valueOf(settings.replicas())));
-            table.add(
-                    List.of(
-                            "pd-members",
-                            settings.pdMembers() == 0
-                                    ? "manual"
-                                    : String.valueOf(settings.pdMembers())));
-            table.add(List.of("max-store-down-time", duration(downMillis)));
-            table.add(List.of("cluster-version", String.valueOf(settings.clusterVersion())));
-            table.add(List.of("region-max-size", Table.size(settings.regionMaxSizeBytes())));
-            table.add(
-                    List.of(
-                            "region-merge-delay",
-                            duration(settings.regionMergeDelay().toMillis())));
-            settings.protectedPrefixes()
-                    .forEach(prefix -> table.add(List.of("protected-prefix", prefix.toString())));
-            table.lines().forEach(output::line);
-            return ExitCode.OK;
+            JsonFields json =
+                    new JsonFields()
+                            .add("replicas", settings.replicas())
+                            .add("pd_members", settings.pdMembers())
+                            .add("max_store_down_time_ms", settings.maxStoreDownTime().toMillis())
+                            .add("cluster_version", settings.clusterVersion())
+                            .add("region_max_size_bytes", settings.regionMaxSizeBytes())
+                            .add("region_merge_delay_ms", settings.regionMergeDelay().toMillis())
+                            .add("protected_prefixes", settings.protectedPrefixes());
+            return output.result(json, () -> output.table(table(settings)));
         }
 
-        private static String duration(long millis) {
+        private record Row(String name, Object value) {}
+
+        private static Table<Row> table(ClusterSettings settings) {
+            List<Row> rows = new ArrayList<>();
+            rows.add(new Row("replicas", settings.replicas()));
+            rows.add(
+                    new Row(
+                            "pd-members",
+                            settings.pdMembers() == 0 ? "manual" : settings.pdMembers()));
+            rows.add(new Row("max-store-down-time", duration(settings.maxStoreDownTime())));
+            rows.add(new Row("cluster-version", settings.clusterVersion()));
+            rows.add(new Row("region-max-size", Table.size(settings.regionMaxSizeBytes())));
+            rows.add(new Row("region-merge-delay", duration(settings.regionMergeDelay())));
+            settings.protectedPrefixes().forEach(key -> rows.add(new Row("protected-prefix", key)));
+            return new Table<>(rows).column("SETTING", Row::name).column("VALUE", Row::value);
+        }
+
+        private static String duration(Duration duration) {
+            long millis = duration.toMillis();
             if (millis % 60_000 == 0) {
                 return millis / 60_000 + "m";
             }
@@ -95,9 +85,9 @@ public final class ConfigCommand extends CommandGroup {
                     "%nReturns at once. The repair scheduler then adds or removes replicas; see"
                             + " 'scheduler list'. A higher number is rejected if the cluster has too few stores.")
     static final class SetReplicas extends ClientCommand {
+        @AtMost(SchedulingAdmin.MAX_REPLICAS)
         @Parameters(
                 paramLabel = "N",
-                converter = ReplicaCount.class,
                 description =
                         "From 1 to 7. A region with 3 replicas tolerates the loss of one store.")
         private int replicas;
@@ -111,10 +101,8 @@ public final class ConfigCommand extends CommandGroup {
 
     @Command(name = "region-max-size", description = "Set the size above which a region is split.")
     static final class SetRegionMaxSize extends ClientCommand {
-        @Parameters(
-                paramLabel = "SIZE",
-                converter = Converters.RegionSize.class,
-                description = "From 64KiB to 1024GiB.")
+        @Between(min = "64KiB", max = "1024GiB")
+        @Parameters(paramLabel = "SIZE", description = "From 64KiB to 1024GiB.")
         private long bytes;
 
         @Override
@@ -128,10 +116,8 @@ public final class ConfigCommand extends CommandGroup {
             name = "region-merge-delay",
             description = "Set the time after a split before a small region is merged.")
     static final class SetRegionMergeDelay extends ClientCommand {
-        @Parameters(
-                paramLabel = "DURATION",
-                converter = Converters.MergeDelay.class,
-                description = "From 1s to 1440m.")
+        @Between(min = "1s", max = "1440m")
+        @Parameters(paramLabel = "DURATION", description = "From 1s to 1440m.")
         private Duration delay;
 
         @Override
@@ -162,12 +148,6 @@ public final class ConfigCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             db.cluster().unprotectPrefix(options.decode("PREFIX", prefix));
             return output.acknowledge("changed");
-        }
-    }
-
-    static final class ReplicaCount extends Converters.Count {
-        ReplicaCount() {
-            super(SchedulingAdmin.MAX_REPLICAS);
         }
     }
 }

@@ -1,7 +1,6 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -16,6 +15,7 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.admin.StoreInfo.Lifecycle;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
@@ -34,10 +34,7 @@ import picocli.CommandLine.Parameters;
 final class DecommissionCommand extends ClientCommand {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
-    @Parameters(
-            paramLabel = "STORE",
-            converter = Converters.Unsigned64.class,
-            description = "The store ID, as shown by 'store list'.")
+    @Parameters(paramLabel = "STORE", description = "The store ID, as shown by 'store list'.")
     private long store;
 
     @Option(names = "--no-wait", description = "Return as soon as the decommissioning has started.")
@@ -67,12 +64,10 @@ final class DecommissionCommand extends ClientCommand {
                     "the decommissioning has started, but its progress is unknown; run this command again: "
                             + e.getMessage());
         }
-        if (!output.isJson()) {
-            output.line(
-                    "%s is decommissioned; stop it, then run 'flaredb store remove %s'"
-                            .formatted(name(), Long.toUnsignedString(store)));
-        }
-        return output.acknowledge("decommissioned");
+        return output.result(
+                Map.of("decommissioned", true),
+                "%s is decommissioned; stop it, then run 'flaredb store remove %s'"
+                        .formatted(name(), Long.toUnsignedString(store)));
     }
 
     private void awaitEmpty(Cluster cluster, long initial, ProgressBar bar) {

@@ -1,9 +1,11 @@
 package io.flaredb.cli.admin;
 
+import com.google.common.base.Strings;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
@@ -11,9 +13,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.net.HostAndPort;
 import java.time.Duration;
-import java.util.List;
-import java.util.Locale;
-import org.jspecify.annotations.Nullable;
+import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -29,46 +29,20 @@ import picocli.CommandLine.Parameters;
 public final class PdMemberCommand extends CommandGroup {
     private static final String MEMBER_ID = "The member ID, as shown by 'pd member list'.";
 
-    record MemberListJson(List<MemberJson> members) {}
-
-    record MemberJson(
-            Uint64 id,
-            String address,
-            boolean leader,
-            String state,
-            @Nullable String problem,
-            @Nullable VersionJson version) {}
-
     record AddedMemberJson(Uint64 id, String address) {}
 
     @Command(name = "list", description = "List the PD members and their states.")
     static final class ListMembers extends ClientCommand {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            List<PdMemberInfo> members = db.cluster().pdMembers();
-            if (output.isJson()) {
-                output.json(
-                        new MemberListJson(members.stream().map(PdMemberCommand::json).toList()));
-                return ExitCode.OK;
-            }
-            Table table = new Table("MEMBER", "ADDRESS", "ROLE", "STATE", "VERSION");
-            for (PdMemberInfo member : members) {
-                table.add(
-                        List.of(
-                                Long.toUnsignedString(member.id()),
-                                member.address(),
-                                member.leader() ? "leader" : "follower",
-                                state(member)
-                                        + (member.problem().isEmpty()
-                                                ? ""
-                                                : " (" + member.problem() + ")"),
-                                member.version()
-                                        .map(VersionJson::of)
-                                        .map(VersionJson::text)
-                                        .orElse("-")));
-            }
-            table.lines().forEach(output::line);
-            return ExitCode.OK;
+            Table<PdMemberInfo> table =
+                    new Table<>(db.cluster().pdMembers())
+                            .unsigned("MEMBER", PdMemberInfo::id)
+                            .column("ADDRESS", PdMemberInfo::address)
+                            .column("ROLE", member -> member.leader() ? "leader" : "follower")
+                            .column("STATE", PdMemberCommand::state)
+                            .column("VERSION", member -> version(member).map(VersionJson::text));
+            return output.list("members", table, PdMemberCommand::json);
         }
     }
 
@@ -91,13 +65,8 @@ public final class PdMemberCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            long id = db.cluster().addPdMember(address.toString());
-            if (output.isJson()) {
-                output.json(new AddedMemberJson(new Uint64(id), address.toString()));
-            } else {
-                output.line("added member " + Long.toUnsignedString(id));
-            }
-            return ExitCode.OK;
+            Uint64 id = new Uint64(db.cluster().addPdMember(address.toString()));
+            return output.result(new AddedMemberJson(id, address.toString()), "added member " + id);
         }
     }
 
@@ -107,10 +76,7 @@ public final class PdMemberCommand extends CommandGroup {
             footer =
                     "%nRejected unless a majority of the remaining members is up. A removed 'flaredb pd' process exits. A node keeps running its store, and may be promoted again.")
     static final class RemoveMember extends ClientCommand {
-        @Parameters(
-                paramLabel = "MEMBER",
-                converter = Converters.Unsigned64.class,
-                description = MEMBER_ID)
+        @Parameters(paramLabel = "MEMBER", description = MEMBER_ID)
         private long member;
 
         @Override
@@ -123,10 +89,7 @@ public final class PdMemberCommand extends CommandGroup {
     /** Implements {@code flaredb pd transfer-leader}. */
     @Command(name = "transfer-leader", description = "Make a member the leader of PD.")
     public static final class TransferPdLeader extends ClientCommand {
-        @Parameters(
-                paramLabel = "MEMBER",
-                converter = Converters.Unsigned64.class,
-                description = MEMBER_ID)
+        @Parameters(paramLabel = "MEMBER", description = MEMBER_ID)
         private long member;
 
         @Override
@@ -136,17 +99,22 @@ public final class PdMemberCommand extends CommandGroup {
         }
     }
 
-    private static MemberJson json(PdMemberInfo member) {
-        return new MemberJson(
-                new Uint64(member.id()),
-                member.address(),
-                member.leader(),
-                state(member),
-                member.problem().isEmpty() ? null : member.problem(),
-                member.version().map(VersionJson::of).orElse(null));
+    private static JsonFields json(PdMemberInfo member) {
+        return new JsonFields()
+                .addUnsigned("id", member.id())
+                .add("address", member.address())
+                .add("leader", member.leader())
+                .add("state", member.state())
+                .add("problem", Strings.emptyToNull(member.problem()))
+                .add("version", version(member));
+    }
+
+    private static Optional<VersionJson> version(PdMemberInfo member) {
+        return member.version().map(VersionJson::of);
     }
 
     private static String state(PdMemberInfo member) {
-        return member.state().name().toLowerCase(Locale.ROOT);
+        String problem = member.problem().isEmpty() ? "" : " (" + member.problem() + ")";
+        return Output.nameOf(member.state()) + problem;
     }
 }

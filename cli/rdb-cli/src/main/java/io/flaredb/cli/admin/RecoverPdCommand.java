@@ -1,19 +1,20 @@
 package io.flaredb.cli.admin;
 
-import io.flaredb.cli.command.ClientOptions;
+import com.google.common.base.Strings;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.DenialCheck;
+import io.flaredb.cli.command.EndpointProbes;
+import io.flaredb.cli.command.OutputCommand;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Store;
-import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
-import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.proto.recovery.PdRecoveryGrpc;
 import io.flaredb.proto.recovery.RebuildPdRequest;
@@ -23,8 +24,6 @@ import io.grpc.Status;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.Callable;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -36,27 +35,12 @@ import picocli.CommandLine.Option;
         name = "pd",
         description = "Rebuild a placement driver (PD) that has permanently lost its majority.",
         footer =
-                "%nThe first endpoint that responds becomes the only member of the new PD. It must be a surviving node, or 'flaredb pd --join' with an empty data directory. Every store must be running or be listed as lost. Without --confirm, the command only prints the plan. It can be repeated after an interruption. The default timeout is 2m.",
-        sortOptions = false,
-        sortSynopsis = false,
-        optionListHeading = "%nOptions:%n")
-final class RecoverPdCommand implements Callable<Integer> {
+                "%nThe first endpoint that responds becomes the only member of the new PD. It must be a surviving node, or 'flaredb pd --join' with an empty data directory. Every store must be running or be listed as lost. Without --confirm, the command only prints the plan. It can be repeated after an interruption. The default timeout is 2m.")
+final class RecoverPdCommand extends OutputCommand {
     private static final Duration DEFAULT_TIMEOUT = Duration.ofMinutes(2);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(5);
 
     record StoreJson(Uint64 id, String address, boolean lost) {}
-
-    record PlanJson(
-            boolean executed,
-            Uint64 clusterId,
-            long generation,
-            Uint64 memberId,
-            String address,
-            Uint64 firstTimestamp,
-            List<StoreJson> stores,
-            int regions,
-            int regionsWithoutMajority,
-            int regionsWithoutData) {}
 
     @Option(
             names = "--stores",
@@ -71,14 +55,12 @@ final class RecoverPdCommand implements Callable<Integer> {
             names = "--lost-stores",
             split = ",",
             paramLabel = "STORE",
-            converter = Converters.Unsigned64.class,
             description = "The IDs of all stores that are permanently lost. They can never rejoin.")
     private List<Long> lostStores = List.of();
 
     @Option(
             names = "--above",
             paramLabel = "TIMESTAMP",
-            converter = Converters.Unsigned64.class,
             description =
                     "A timestamp that all new timestamps must exceed. Needed only if the old PD was more than an hour ahead of what the stores know.")
     private long above;
@@ -86,36 +68,29 @@ final class RecoverPdCommand implements Callable<Integer> {
     @Option(names = "--confirm", description = "Execute the plan.")
     private boolean confirm;
 
-    @Mixin private ClientOptions options;
     @Mixin private PdOption pd;
 
     @Override
-    public Integer call() {
-        Output output = options.output();
+    protected ExitCode run(Output output) {
         RebuildPdResponse plan = rebuild(firstRespondingEndpoint());
         List<StoreJson> all =
                 plan.getCheckpoint().getStoresList().stream()
                         .map(StoreStatus::getStore)
                         .map(store -> json(store, plan))
                         .toList();
-        if (output.isJson()) {
-            output.json(
-                    new PlanJson(
-                            confirm,
-                            new Uint64(plan.getClusterId()),
-                            plan.getCheckpoint().getGeneration(),
-                            new Uint64(plan.getMember().getId()),
-                            plan.getMember().getAddress(),
-                            new Uint64(plan.getCheckpoint().getTimestampBound()),
-                            all,
-                            plan.getRegions(),
-                            plan.getRegionsWithoutMajority(),
-                            plan.getRegionsWithoutData()));
-        } else {
-            print(plan, all, output);
-        }
-        output.finish();
-        return ExitCode.OK.number();
+        JsonFields json =
+                new JsonFields()
+                        .add("executed", confirm)
+                        .addUnsigned("cluster_id", plan.getClusterId())
+                        .add("generation", plan.getCheckpoint().getGeneration())
+                        .addUnsigned("member_id", plan.getMember().getId())
+                        .add("address", plan.getMember().getAddress())
+                        .addUnsigned("first_timestamp", plan.getCheckpoint().getTimestampBound())
+                        .add("stores", all)
+                        .add("regions", plan.getRegions())
+                        .add("regions_without_majority", plan.getRegionsWithoutMajority())
+                        .add("regions_without_data", plan.getRegionsWithoutData());
+        return output.result(json, () -> print(plan, all, output));
     }
 
     private static StoreJson json(Store store, RebuildPdResponse plan) {
@@ -127,15 +102,7 @@ final class RecoverPdCommand implements Callable<Integer> {
 
     private HostAndPort firstRespondingEndpoint() {
         List<OneShotCall<GetClusterInfoResponse>> probes =
-                pd.endpoints().stream()
-                        .map(endpoint ->
-                                OneShotCall.start(
-                                        endpoint,
-                                        options.connection().credentials(),
-                                        PlacementDriverGrpc.getGetClusterInfoMethod(),
-                                        GetClusterInfoRequest.getDefaultInstance(),
-                                        PROBE_TIMEOUT))
-                        .toList();
+                EndpointProbes.start(pd.endpoints(), options.connection(), PROBE_TIMEOUT);
         List<String> failures = new ArrayList<>();
         for (OneShotCall<GetClusterInfoResponse> probe : probes) {
             if (probe.await() != null) {
@@ -188,14 +155,11 @@ final class RecoverPdCommand implements Callable<Integer> {
     }
 
     private void print(RebuildPdResponse plan, List<StoreJson> all, Output output) {
-        Table table = new Table("STORE", "ADDRESS", "STATE");
-        all.forEach(store ->
-                table.add(
-                        List.of(
-                                Long.toUnsignedString(store.id().value()),
-                                store.address().isEmpty() ? "-" : store.address(),
-                                store.lost() ? "lost" : "reported")));
-        table.lines().forEach(output::line);
+        output.table(
+                new Table<>(all)
+                        .column("STORE", StoreJson::id)
+                        .column("ADDRESS", store -> Strings.emptyToNull(store.address()))
+                        .column("STATE", store -> store.lost() ? "lost" : "reported"));
         output.line("");
         output.line(
                 "Cluster %s has %d region%s; %d without a majority, %d key range%s without a replica."
@@ -212,10 +176,7 @@ final class RecoverPdCommand implements Callable<Integer> {
                                 plan.getMember().getId(),
                                 plan.getMember().getAddress(),
                                 Long.toUnsignedString(plan.getCheckpoint().getTimestampBound())));
-        String lost =
-                plan.getLostStoreIdsList().stream()
-                        .map(Long::toUnsignedString)
-                        .collect(Collectors.joining(","));
+        String lost = Uint64.join(plan.getLostStoreIdsList());
         if (!confirm) {
             output.line(
                     "Nothing was changed. Add --confirm to fence the old PD and start the new one.");

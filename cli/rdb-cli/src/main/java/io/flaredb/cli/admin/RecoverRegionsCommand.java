@@ -1,8 +1,8 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.RegionBoundary;
 import io.flaredb.cli.output.Table;
@@ -13,7 +13,6 @@ import io.flaredb.client.admin.RecoveryPlan.RegionPlan;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -29,7 +28,6 @@ final class RecoverRegionsCommand extends ClientCommand {
             required = true,
             split = ",",
             paramLabel = "STORE",
-            converter = Converters.Unsigned64.class,
             description = "The IDs of all stores that are permanently lost.")
     private List<Long> lostStores;
 
@@ -41,16 +39,7 @@ final class RecoverRegionsCommand extends ClientCommand {
     @Option(names = "--confirm", description = "Execute the plan.")
     private boolean confirm;
 
-    record PlanJson(boolean executed, List<RegionPlanJson> regions, int degradedRegions) {}
-
-    record RegionPlanJson(
-            Uint64 id,
-            RegionBoundary startKey,
-            RegionBoundary endKey,
-            Uint64 store,
-            boolean keepsData,
-            long lastLogIndex,
-            long knownAppliedIndex) {}
+    record PlanJson(boolean executed, List<JsonFields> regions, int degradedRegions) {}
 
     @Override
     protected Duration defaultTimeout() {
@@ -64,17 +53,14 @@ final class RecoverRegionsCommand extends ClientCommand {
                 confirm
                         ? db.cluster().recoverRegions(lost, recreateEmpty)
                         : db.cluster().planRecovery(lost);
-        if (output.isJson()) {
-            output.json(
-                    new PlanJson(
-                            confirm,
-                            plan.regions().stream().map(RecoverRegionsCommand::json).toList(),
-                            plan.degradedRegions()));
-        } else {
-            printRegions(plan, output);
-            printSummary(plan, output);
-        }
-        return ExitCode.OK;
+        List<JsonFields> regions =
+                plan.regions().stream().map(RecoverRegionsCommand::json).toList();
+        return output.result(
+                new PlanJson(confirm, regions, plan.degradedRegions()),
+                () -> {
+                    printRegions(plan, output);
+                    printSummary(plan, output);
+                });
     }
 
     private static void printRegions(RecoveryPlan plan, Output output) {
@@ -82,17 +68,15 @@ final class RecoverRegionsCommand extends ClientCommand {
             output.line("No region has lost its majority.");
             return;
         }
-        Table table = new Table("REGION", "FROM", "TO", "STORE", "DATA LOSS");
-        for (RegionPlan region : plan.regions()) {
-            table.add(
-                    List.of(
-                            Long.toUnsignedString(region.regionId()),
-                            RegionCommand.bound(region.range().startInclusive()),
-                            RegionCommand.bound(region.range().endExclusive()),
-                            Long.toUnsignedString(region.storeId()),
-                            describeLoss(region)));
-        }
-        table.lines().forEach(output::line);
+        output.table(
+                new Table<>(plan.regions())
+                        .unsigned("REGION", RegionPlan::regionId)
+                        .column(
+                                "FROM",
+                                region -> new RegionBoundary(region.range().startInclusive()))
+                        .column("TO", region -> new RegionBoundary(region.range().endExclusive()))
+                        .unsigned("STORE", RegionPlan::storeId)
+                        .column("DATA LOSS", RecoverRegionsCommand::describeLoss));
         output.line("");
     }
 
@@ -113,11 +97,7 @@ final class RecoverRegionsCommand extends ClientCommand {
                             + plan.degradedRegions()
                             + ".");
         }
-        String stores =
-                lostStores.stream()
-                        .distinct()
-                        .map(Long::toUnsignedString)
-                        .collect(Collectors.joining(","));
+        String stores = Uint64.join(lostStores);
         if (confirm) {
             output.line(
                     "Recovered regions: "
@@ -140,14 +120,14 @@ final class RecoverRegionsCommand extends ClientCommand {
                         + ".");
     }
 
-    private static RegionPlanJson json(RegionPlan region) {
-        return new RegionPlanJson(
-                new Uint64(region.regionId()),
-                new RegionBoundary(region.range().startInclusive()),
-                new RegionBoundary(region.range().endExclusive()),
-                new Uint64(region.storeId()),
-                region.keepsData(),
-                region.lastLogIndex(),
-                region.knownAppliedIndex());
+    private static JsonFields json(RegionPlan region) {
+        return new JsonFields()
+                .addUnsigned("id", region.regionId())
+                .add("start_key", new RegionBoundary(region.range().startInclusive()))
+                .add("end_key", new RegionBoundary(region.range().endExclusive()))
+                .addUnsigned("store", region.storeId())
+                .add("keeps_data", region.keepsData())
+                .add("last_log_index", region.lastLogIndex())
+                .add("known_applied_index", region.knownAppliedIndex());
     }
 }

@@ -1,7 +1,6 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.HelpTexts;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
@@ -20,10 +19,7 @@ final class RegionChangeCommands {
 
     /** Base class for commands that change one region. */
     abstract static class RegionChange extends ClientCommand {
-        @Parameters(
-                paramLabel = "REGION",
-                converter = Converters.Unsigned64.class,
-                description = HelpTexts.REGION)
+        @Parameters(paramLabel = "REGION", description = HelpTexts.REGION)
         long region;
     }
 
@@ -56,17 +52,12 @@ final class RegionChangeCommands {
             footer =
                     "%nThe region with the lower keys keeps its ID. If the replicas are on different stores, those of the smaller region move first, so the default timeout is 10m.")
     static final class Merge extends ClientCommand {
-        @Parameters(
-                index = "0",
-                paramLabel = "REGION",
-                converter = Converters.Unsigned64.class,
-                description = HelpTexts.REGION)
+        @Parameters(index = "0", paramLabel = "REGION", description = HelpTexts.REGION)
         private long region;
 
         @Parameters(
                 index = "1",
                 paramLabel = "NEIGHBOR",
-                converter = Converters.Unsigned64.class,
                 description = "ID of the region before or after it.")
         private long neighbor;
 
@@ -83,12 +74,8 @@ final class RegionChangeCommands {
     }
 
     private static ExitCode printRegion(Output output, String label, long regionId) {
-        if (output.isJson()) {
-            output.json(Map.of("region", new Uint64(regionId)));
-        } else {
-            output.line(label + Long.toUnsignedString(regionId));
-        }
-        return ExitCode.OK;
+        Uint64 id = new Uint64(regionId);
+        return output.result(Map.of("region", id), label + id);
     }
 
     @Command(
@@ -101,7 +88,6 @@ final class RegionChangeCommands {
                 names = "--to",
                 required = true,
                 paramLabel = "STORE",
-                converter = Converters.Unsigned64.class,
                 description = "ID of the store that becomes the leader.")
         private long store;
 
@@ -123,7 +109,6 @@ final class RegionChangeCommands {
                 names = "--store",
                 required = true,
                 paramLabel = "STORE",
-                converter = Converters.Unsigned64.class,
                 description = "ID of the store that receives the replica.")
         private long store;
 
@@ -153,7 +138,6 @@ final class RegionChangeCommands {
                 names = "--store",
                 required = true,
                 paramLabel = "STORE",
-                converter = Converters.Unsigned64.class,
                 description = "ID of the store to remove the replica from.")
         private long store;
 

@@ -1,13 +1,14 @@
 package io.flaredb.cli.admin;
 
-import io.flaredb.bytes.Bytes;
+import com.google.common.base.Strings;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.kv.RangeOptions;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.RegionBoundary;
 import io.flaredb.cli.output.Table;
@@ -16,9 +17,6 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.RegionInfo;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
-import java.util.OptionalLong;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -39,25 +37,6 @@ import picocli.CommandLine.Option;
             RegionChangeCommands.RemovePeer.class
         })
 public final class RegionCommand extends CommandGroup {
-    record RegionListJson(List<RegionJson> regions) {}
-
-    record RegionJson(
-            Uint64 id,
-            RegionBoundary startKey,
-            RegionBoundary endKey,
-            @Nullable String etcdKeySpace,
-            Uint64 confVersion,
-            Uint64 version,
-            List<Uint64> stores,
-            @Nullable Uint64 leaderStore,
-            long term,
-            long approximateSizeBytes,
-            long approximateKeys,
-            long appliedIndex,
-            double readsPerSecond,
-            double writesPerSecond,
-            String health,
-            @Nullable String problem) {}
 
     enum SortColumn {
         SIZE,
@@ -75,18 +54,6 @@ public final class RegionCommand extends CommandGroup {
         }
     }
 
-    static final class SortColumnConverter extends Converters.Choice<SortColumn> {
-        SortColumnConverter() {
-            super(SortColumn.values());
-        }
-    }
-
-    static final class RegionLimit extends Converters.Count {
-        RegionLimit() {
-            super(1_000_000);
-        }
-    }
-
     @Command(name = "list", description = "List all regions, or those of a key range.")
     static final class ListRegions extends ClientCommand {
         @Mixin private RangeOptions range;
@@ -94,16 +61,12 @@ public final class RegionCommand extends CommandGroup {
         @Option(
                 names = "--sort",
                 paramLabel = "COLUMN",
-                converter = SortColumnConverter.class,
                 description =
                         "Sort by size, keys, reads or writes, highest first. Default: key order.")
         private @Nullable SortColumn sort;
 
-        @Option(
-                names = "--limit",
-                paramLabel = "N",
-                converter = RegionLimit.class,
-                description = "List only the first N regions.")
+        @AtMost(1_000_000)
+        @Option(names = "--limit", paramLabel = "N", description = "List only the first N regions.")
         private int limit = Integer.MAX_VALUE;
 
         @Override
@@ -115,88 +78,52 @@ public final class RegionCommand extends CommandGroup {
             if (sort != null) {
                 selected = selected.sorted(Comparator.comparingDouble(sort::of).reversed());
             }
-            List<RegionInfo> regions = selected.limit(limit).toList();
-            if (output.isJson()) {
-                output.json(new RegionListJson(json(regions)));
-            } else {
-                table(regions, output);
-            }
-            return ExitCode.OK;
+            return output.list(
+                    "regions", table(selected.limit(limit).toList()), RegionCommand::json);
         }
     }
 
-    static List<RegionJson> json(List<RegionInfo> regions) {
-        return regions.stream().map(RegionCommand::json).toList();
-    }
-
-    private static RegionJson json(RegionInfo region) {
-        OptionalLong leader = region.leaderStoreId();
+    static JsonFields json(RegionInfo region) {
         Namespace keySpace = Namespace.startingAt(region.range().startInclusive());
-        return new RegionJson(
-                new Uint64(region.id()),
-                new RegionBoundary(region.range().startInclusive()),
-                new RegionBoundary(region.range().endExclusive()),
-                keySpace == null ? null : keySpace.name(),
-                new Uint64(region.epoch().confVersion()),
-                new Uint64(region.epoch().version()),
-                region.peerStoreIds().stream().map(Uint64::new).toList(),
-                leader.isPresent() ? new Uint64(leader.getAsLong()) : null,
-                region.term(),
-                region.approximateSizeBytes(),
-                region.approximateKeys(),
-                region.appliedIndex(),
-                region.rates().readsPerSecond(),
-                region.rates().writesPerSecond(),
-                name(region.health()),
-                region.problem().isEmpty() ? null : region.problem());
+        return new JsonFields()
+                .addUnsigned("id", region.id())
+                .add("start_key", new RegionBoundary(region.range().startInclusive()))
+                .add("end_key", new RegionBoundary(region.range().endExclusive()))
+                .add("etcd_key_space", keySpace == null ? null : keySpace.name())
+                .addUnsigned("conf_version", region.epoch().confVersion())
+                .addUnsigned("version", region.epoch().version())
+                .add("stores", region.peerStoreIds().stream().map(Uint64::new).toList())
+                .add("leader_store", region.leaderStoreId())
+                .add("term", region.term())
+                .add("approximate_size_bytes", region.approximateSizeBytes())
+                .add("approximate_keys", region.approximateKeys())
+                .add("applied_index", region.appliedIndex())
+                .add("reads_per_second", region.rates().readsPerSecond())
+                .add("writes_per_second", region.rates().writesPerSecond())
+                .add("health", region.health())
+                .add("problem", Strings.emptyToNull(region.problem()));
     }
 
-    static String name(RegionInfo.Health health) {
-        return health.name().toLowerCase(Locale.ROOT).replace('_', '-');
+    private static Table<RegionInfo> table(List<RegionInfo> regions) {
+        return new Table<>(regions)
+                .unsigned("REGION", RegionInfo::id)
+                .column("FROM", region -> new RegionBoundary(region.range().startInclusive()))
+                .column("TO", region -> new RegionBoundary(region.range().endExclusive()))
+                .column("EPOCH", RegionCommand::epoch)
+                .column("STORES", region -> Uint64.join(region.peerStoreIds()))
+                .column("LEADER", RegionInfo::leaderStoreId)
+                .unsigned("TERM", RegionInfo::term)
+                .column("SIZE", region -> Table.size(region.approximateSizeBytes()))
+                .column("KEYS", RegionInfo::approximateKeys)
+                .column("READS/S", region -> rate(region.rates().readsPerSecond()))
+                .column("WRITES/S", region -> rate(region.rates().writesPerSecond()))
+                .column("HEALTH", RegionInfo::health);
     }
 
-    private static void table(List<RegionInfo> regions, Output output) {
-        Table table =
-                new Table(
-                        "REGION",
-                        "FROM",
-                        "TO",
-                        "EPOCH",
-                        "STORES",
-                        "LEADER",
-                        "TERM",
-                        "SIZE",
-                        "KEYS",
-                        "READS/S",
-                        "WRITES/S",
-                        "HEALTH");
-        for (RegionInfo region : regions) {
-            table.add(
-                    List.of(
-                            Long.toUnsignedString(region.id()),
-                            bound(region.range().startInclusive()),
-                            bound(region.range().endExclusive()),
-                            Long.toUnsignedString(region.epoch().confVersion())
-                                    + '.'
-                                    + Long.toUnsignedString(region.epoch().version()),
-                            region.peerStoreIds().stream()
-                                    .map(Long::toUnsignedString)
-                                    .collect(Collectors.joining(",")),
-                            region.leaderStoreId().isPresent()
-                                    ? Long.toUnsignedString(region.leaderStoreId().getAsLong())
-                                    : "-",
-                            Long.toUnsignedString(region.term()),
-                            Table.size(region.approximateSizeBytes()),
-                            Long.toString(region.approximateKeys()),
-                            rate(region.rates().readsPerSecond()),
-                            rate(region.rates().writesPerSecond()),
-                            name(region.health())));
-        }
-        table.lines().forEach(output::line);
-    }
-
-    static String bound(Bytes key) {
-        return new RegionBoundary(key).toString();
+    private static String epoch(RegionInfo region) {
+        return new Uint64(region.epoch().confVersion())
+                + "."
+                + new Uint64(region.epoch().version());
     }
 
     /** Rounds up, so that only an idle region shows 0. */

@@ -3,17 +3,15 @@ package io.flaredb.cli.admin;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
-import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.SchedulerInfo.StepInfo;
-import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
-import java.util.Objects;
-import java.util.OptionalLong;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -28,30 +26,17 @@ import picocli.CommandLine.Parameters;
             SchedulerCommand.ResumeScheduler.class
         })
 public final class SchedulerCommand extends CommandGroup {
-    record SchedulerListJson(List<SchedulerJson> schedulers) {}
 
-    record SchedulerJson(String name, boolean paused, List<StepJson> steps) {}
-
-    record StepJson(
-            Uint64 region,
-            String action,
-            @Nullable Uint64 sourceStore,
-            @Nullable Uint64 targetStore,
-            String started,
-            @Nullable String lastError) {}
+    record SchedulerJson(String name, boolean paused, List<JsonFields> steps) {}
 
     @Command(name = "list", description = "List the schedulers and their steps in flight.")
     static final class ListSchedulers extends ClientCommand {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            List<SchedulerJson> schedulers =
-                    db.cluster().schedulers().stream().map(SchedulerCommand::json).toList();
-            if (output.isJson()) {
-                output.json(new SchedulerListJson(schedulers));
-            } else {
-                print(schedulers, output);
-            }
-            return ExitCode.OK;
+            List<SchedulerInfo> schedulers = db.cluster().schedulers();
+            return output.result(
+                    Map.of("schedulers", schedulers.stream().map(SchedulerCommand::json).toList()),
+                    () -> print(schedulers, output));
         }
     }
 
@@ -94,32 +79,29 @@ public final class SchedulerCommand extends CommandGroup {
         }
     }
 
-    private static void print(List<SchedulerJson> schedulers, Output output) {
-        Table states = new Table("SCHEDULER", "STATE", "STEPS");
-        Table steps =
-                new Table("REGION", "SCHEDULER", "STEP", "FROM", "TO", "STARTED", "LAST ERROR");
-        for (SchedulerJson scheduler : schedulers) {
-            states.add(
-                    List.of(
-                            scheduler.name(),
-                            scheduler.paused() ? "paused" : "running",
-                            String.valueOf(scheduler.steps().size())));
-            for (StepJson step : scheduler.steps()) {
-                steps.add(
-                        List.of(
-                                step.region().toString(),
-                                scheduler.name(),
-                                step.action(),
-                                Objects.toString(step.sourceStore(), "-"),
-                                Objects.toString(step.targetStore(), "-"),
-                                step.started(),
-                                Objects.toString(step.lastError(), "-")));
-            }
+    private record Step(String scheduler, StepInfo info) {}
+
+    private static void print(List<SchedulerInfo> schedulers, Output output) {
+        output.table(
+                new Table<>(schedulers)
+                        .column("SCHEDULER", SchedulerInfo::name)
+                        .column("STATE", scheduler -> scheduler.paused() ? "paused" : "running")
+                        .column("STEPS", scheduler -> scheduler.steps().size()));
+        List<Step> steps = new ArrayList<>();
+        for (SchedulerInfo scheduler : schedulers) {
+            scheduler.steps().forEach(step -> steps.add(new Step(scheduler.name(), step)));
         }
-        states.lines().forEach(output::line);
-        if (schedulers.stream().anyMatch(scheduler -> !scheduler.steps().isEmpty())) {
+        if (!steps.isEmpty()) {
             output.line("");
-            steps.lines().forEach(output::line);
+            output.table(
+                    new Table<>(steps)
+                            .unsigned("REGION", step -> step.info().regionId())
+                            .column("SCHEDULER", Step::scheduler)
+                            .column("STEP", step -> step.info().action())
+                            .column("FROM", step -> step.info().sourceStoreId())
+                            .column("TO", step -> step.info().targetStoreId())
+                            .column("STARTED", step -> step.info().started())
+                            .column("LAST ERROR", step -> step.info().lastError()));
         }
     }
 
@@ -130,17 +112,13 @@ public final class SchedulerCommand extends CommandGroup {
                 scheduler.steps().stream().map(SchedulerCommand::json).toList());
     }
 
-    private static StepJson json(StepInfo step) {
-        return new StepJson(
-                new Uint64(step.regionId()),
-                step.action().name().toLowerCase(Locale.ROOT).replace('_', '-'),
-                storeId(step.sourceStoreId()),
-                storeId(step.targetStoreId()),
-                step.started().truncatedTo(ChronoUnit.SECONDS).toString(),
-                step.lastError().orElse(null));
-    }
-
-    private static @Nullable Uint64 storeId(OptionalLong id) {
-        return id.isPresent() ? new Uint64(id.getAsLong()) : null;
+    private static JsonFields json(StepInfo step) {
+        return new JsonFields()
+                .addUnsigned("region", step.regionId())
+                .add("action", step.action())
+                .add("source_store", step.sourceStoreId())
+                .add("target_store", step.targetStoreId())
+                .add("started", step.started())
+                .add("last_error", step.lastError());
     }
 }

@@ -2,8 +2,8 @@ package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
-import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.ClusterHealth;
@@ -11,7 +11,6 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.ServerVersion;
 import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 
 /** Implements {@code flaredb status}, which summarizes the cluster. */
@@ -22,15 +21,6 @@ import picocli.CommandLine.Command;
             "Exits with 5 if the cluster cannot serve all writes."
         })
 public final class StatusCommand extends ClientCommand {
-    record StatusJson(
-            String pd,
-            Uint64 clusterId,
-            @Nullable Integer clusterVersion,
-            String health,
-            List<String> problems,
-            List<String> warnings,
-            List<StoreCommand.StoreJson> stores,
-            List<RegionCommand.RegionJson> regions) {}
 
     @Override
     protected ExitCode run(FlareDb db, Output output) {
@@ -42,15 +32,15 @@ public final class StatusCommand extends ClientCommand {
         Integer version = health.pdAvailable() ? cluster.settings().clusterVersion() : null;
         if (output.isJson()) {
             output.json(
-                    new StatusJson(
-                            pd.text(),
-                            new Uint64(clusterId),
-                            version,
-                            HealthCommand.summary(health),
-                            health.problems(),
-                            health.warnings(),
-                            StoreCommand.json(stores),
-                            RegionCommand.json(regions)));
+                    new JsonFields()
+                            .add("pd", pd.text())
+                            .addUnsigned("cluster_id", clusterId)
+                            .add("cluster_version", version)
+                            .add("health", HealthCommand.summary(health))
+                            .add("problems", health.problems())
+                            .add("warnings", health.warnings())
+                            .add("stores", stores.stream().map(StoreCommand::json).toList())
+                            .add("regions", regions.stream().map(RegionCommand::json).toList()));
             return HealthCommand.exitCode(health);
         }
         long up = stores.stream().filter(s -> s.state() == StoreInfo.State.UP).count();
@@ -65,7 +55,7 @@ public final class StatusCommand extends ClientCommand {
         HealthCommand.printFindings(health, output);
         if (!stores.isEmpty()) {
             output.line("");
-            StoreCommand.table(stores, output);
+            output.table(StoreCommand.table(stores));
         }
         return HealthCommand.exitCode(health);
     }

@@ -2,21 +2,16 @@ package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
-import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.admin.StoreInfo.Stats;
 import io.flaredb.proto.label.StoreLabels;
-import java.time.temporal.ChronoUnit;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -34,34 +29,12 @@ import picocli.CommandLine.Parameters;
             StoreCommand.RemoveStore.class
         })
 public final class StoreCommand extends CommandGroup {
-    record StoreListJson(List<StoreJson> stores) {}
-
-    /** The nullable components are null until PD has received a heartbeat from the store. */
-    record StoreJson(
-            Uint64 id,
-            String address,
-            String state,
-            @Nullable String lastHeartbeat,
-            @Nullable Long capacityBytes,
-            @Nullable Long availableBytes,
-            @Nullable Long usedBytes,
-            @Nullable Integer regionCount,
-            @Nullable Boolean writable,
-            String lifecycle,
-            Map<String, String> labels,
-            VersionJson version) {}
 
     @Command(name = "list", description = "List all stores.")
     static final class ListStores extends ClientCommand {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            List<StoreInfo> stores = db.cluster().stores();
-            if (output.isJson()) {
-                output.json(new StoreListJson(json(stores)));
-            } else {
-                table(stores, output);
-            }
-            return ExitCode.OK;
+            return output.list("stores", table(db.cluster().stores()), StoreCommand::json);
         }
     }
 
@@ -73,10 +46,7 @@ public final class StoreCommand extends CommandGroup {
                             + " decommission'), or while any region has no leader. The data directory of"
                             + " a removed store cannot be used again.")
     static final class RemoveStore extends ClientCommand {
-        @Parameters(
-                paramLabel = "STORE",
-                converter = Converters.Unsigned64.class,
-                description = "The store ID, as shown by 'store list'.")
+        @Parameters(paramLabel = "STORE", description = "The store ID, as shown by 'store list'.")
         private long store;
 
         @Override
@@ -86,66 +56,51 @@ public final class StoreCommand extends CommandGroup {
         }
     }
 
-    static List<StoreJson> json(List<StoreInfo> stores) {
-        return stores.stream().map(StoreCommand::json).toList();
+    /** The statistics are null until PD has received a heartbeat from the store. */
+    static JsonFields json(StoreInfo store) {
+        Optional<Stats> stats = store.stats();
+        return new JsonFields()
+                .addUnsigned("id", store.id())
+                .add("address", store.address())
+                .add("state", store.state())
+                .add("last_heartbeat", store.lastHeartbeat())
+                .add("capacity_bytes", stats.map(Stats::capacityBytes))
+                .add("available_bytes", stats.map(Stats::availableBytes))
+                .add("used_bytes", stats.map(Stats::usedBytes))
+                .add("region_count", stats.map(Stats::regionCount))
+                .add("writable", stats.map(Stats::writable))
+                .add("lifecycle", store.lifecycle())
+                .add("labels", store.labels())
+                .add("version", VersionJson.of(store.version()));
     }
 
-    private static StoreJson json(StoreInfo store) {
-        Optional<StoreInfo.Stats> stats = store.stats();
-        return new StoreJson(
-                new Uint64(store.id()),
-                store.address(),
-                name(store.state()),
-                store.lastHeartbeat()
-                        .map(time -> time.truncatedTo(ChronoUnit.SECONDS).toString())
-                        .orElse(null),
-                stats.map(StoreInfo.Stats::capacityBytes).orElse(null),
-                stats.map(StoreInfo.Stats::availableBytes).orElse(null),
-                stats.map(StoreInfo.Stats::usedBytes).orElse(null),
-                stats.map(StoreInfo.Stats::regionCount).orElse(null),
-                stats.map(StoreInfo.Stats::writable).orElse(null),
-                name(store.lifecycle()),
-                store.labels(),
-                VersionJson.of(store.version()));
-    }
-
-    static void table(List<StoreInfo> stores, Output output) {
-        Table table =
-                new Table(
-                        "STORE",
-                        "ADDRESS",
-                        "STATE",
-                        "REGIONS",
-                        "USED",
+    static Table<StoreInfo> table(List<StoreInfo> stores) {
+        return new Table<>(stores)
+                .unsigned("STORE", StoreInfo::id)
+                .column("ADDRESS", StoreInfo::address)
+                .column("STATE", StoreCommand::state)
+                .column("REGIONS", store -> store.stats().map(Stats::regionCount))
+                .column("USED", store -> store.stats().map(Stats::usedBytes).map(Table::size))
+                .column(
                         "AVAILABLE",
-                        "VERSION",
-                        "LABELS");
-        for (StoreInfo store : stores) {
-            List<String> row = new ArrayList<>();
-            row.add(Long.toUnsignedString(store.id()));
-            row.add(store.address());
-            row.add(state(store));
-            Optional<StoreInfo.Stats> stats = store.stats();
-            row.add(stats.map(s -> String.valueOf(s.regionCount())).orElse("-"));
-            row.add(stats.map(s -> Table.size(s.usedBytes())).orElse("-"));
-            row.add(stats.map(s -> Table.size(s.availableBytes())).orElse("-"));
-            row.add(VersionJson.of(store.version()).text());
-            row.add(store.labels().isEmpty() ? "-" : StoreLabels.format(store.labels()));
-            table.add(row);
-        }
-        table.lines().forEach(output::line);
+                        store -> store.stats().map(Stats::availableBytes).map(Table::size))
+                .column("VERSION", store -> VersionJson.of(store.version()).text())
+                .column(
+                        "LABELS",
+                        store ->
+                                store.labels().isEmpty()
+                                        ? null
+                                        : StoreLabels.format(store.labels()));
     }
 
     private static String state(StoreInfo store) {
         if (store.lifecycle() != StoreInfo.Lifecycle.ACTIVE) {
-            return name(store.lifecycle())
-                    + (store.state() == StoreInfo.State.UP ? "" : " (" + name(store.state()) + ")");
+            return Output.nameOf(store.lifecycle())
+                    + (store.state() == StoreInfo.State.UP
+                            ? ""
+                            : " (" + Output.nameOf(store.state()) + ")");
         }
         boolean readOnly = store.stats().isPresent() && !store.stats().get().writable();
-        return name(store.state()) + (readOnly ? " (read-only)" : "");
-    }
-
-    private static String name(Enum<?> constant) {
-        return constant.name().toLowerCase(Locale.ROOT);
+        return Output.nameOf(store.state()) + (readOnly ? " (read-only)" : "");
     }
 }

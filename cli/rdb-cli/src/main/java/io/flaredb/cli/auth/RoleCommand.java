@@ -9,13 +9,15 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.auth.Auth;
 import io.flaredb.client.auth.Grant;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.auth.PolicyChange;
 import io.flaredb.client.auth.RoleInfo;
+import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -34,42 +36,37 @@ import picocli.CommandLine.Parameters;
             RoleCommand.RevokePermission.class
         })
 public final class RoleCommand extends CommandGroup {
-    record RoleListJson(List<RoleJson> roles) {}
 
     record RoleJson(String name, List<GrantJson> grants) {}
 
     record GrantJson(String permission, Bytes prefix) {}
 
     @Command(name = "create", description = "Create a role without grants.")
-    static final class CreateRole extends PolicyChangeCommand {
+    static final class CreateRole extends ClientCommand {
         @Parameters(
                 index = "0",
                 paramLabel = "ROLE",
                 description = "The name: 1 to 64 letters, digits or characters of _.@-")
         private String role;
 
-        CreateRole() {
-            super("created");
-        }
-
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.createRole(role);
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(db.auth().createRole(role), "created", output);
         }
     }
 
-    @Command(name = "delete", description = "Delete a role, and take it from all users.")
-    static final class DeleteRole extends PolicyChangeCommand {
+    /** Base class for the commands that name an existing role. */
+    abstract static class ExistingRoleCommand extends ClientCommand {
         @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
-        private String role;
+        String role;
+    }
 
-        DeleteRole() {
-            super("deleted");
-        }
+    @Command(name = "delete", description = "Delete a role, and take it from all users.")
+    static final class DeleteRole extends ExistingRoleCommand {
 
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.deleteRole(role);
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(db.auth().deleteRole(role), "deleted", output);
         }
     }
 
@@ -78,36 +75,22 @@ public final class RoleCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             List<RoleInfo> roles = db.auth().roles();
-            if (output.isJson()) {
-                output.json(new RoleListJson(json(roles)));
-            } else {
-                print(roles, output);
-            }
-            return ExitCode.OK;
+            return output.result(Map.of("roles", json(roles)), () -> print(roles, output));
         }
     }
 
     @Command(name = "show", description = "Show a role's grants.")
-    static final class ShowRole extends ClientCommand {
-        @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
-        private String role;
+    static final class ShowRole extends ExistingRoleCommand {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             List<RoleInfo> found = List.of(db.auth().role(role));
-            if (output.isJson()) {
-                output.json(json(found).getFirst());
-            } else {
-                print(found, output);
-            }
-            return ExitCode.OK;
+            return output.result(json(found).getFirst(), () -> print(found, output));
         }
     }
 
     /** Base class for the commands that add or remove grants. */
-    abstract static class GrantChange extends PolicyChangeCommand {
-        @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
-        private String role;
+    abstract static class GrantChange extends ExistingRoleCommand {
 
         @Option(
                 names = "--permission",
@@ -128,17 +111,10 @@ public final class RoleCommand extends CommandGroup {
         @Option(names = "--all", description = "All keys.")
         private boolean all;
 
-        GrantChange(String result) {
-            super(result);
-        }
-
-        abstract PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys);
-
         /**
          * Returns the last result, because a server that confirms a change has the earlier ones.
          */
-        @Override
-        final PolicyChange change(Auth auth) {
+        final PolicyChange changeEach(BiFunction<Permission, Bytes, PolicyChange> change) {
             // An empty prefix is rejected, because it may be an unset shell variable.
             Bytes keys = prefix == null ? Bytes.EMPTY : options.decode("PREFIX", prefix);
             if (all ? prefix != null : keys.isEmpty()) {
@@ -148,7 +124,7 @@ public final class RoleCommand extends CommandGroup {
             }
             PolicyChange last = new PolicyChange(List.of());
             for (Permission permission : EnumSet.copyOf(permissions)) {
-                last = change(auth, role, permission, keys);
+                last = change.apply(permission, keys);
             }
             return last;
         }
@@ -160,13 +136,10 @@ public final class RoleCommand extends CommandGroup {
             footer =
                     "%nwrite does not imply read. admin implies both. admin with --all makes the role's users cluster administrators.")
     static final class GrantPermission extends GrantChange {
-        GrantPermission() {
-            super("granted");
-        }
-
         @Override
-        PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys) {
-            return auth.grant(roleName, permission, keys);
+        protected ExitCode run(FlareDb db, Output output) {
+            PolicyChange last = changeEach((each, keys) -> db.auth().grant(role, each, keys));
+            return PolicyChanges.report(last, "granted", output);
         }
     }
 
@@ -176,13 +149,10 @@ public final class RoleCommand extends CommandGroup {
             footer =
                     "%nThe permission and the prefix must be exactly those that 'role show' lists.")
     static final class RevokePermission extends GrantChange {
-        RevokePermission() {
-            super("revoked");
-        }
-
         @Override
-        PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys) {
-            return auth.revoke(roleName, permission, keys);
+        protected ExitCode run(FlareDb db, Output output) {
+            PolicyChange last = changeEach((each, keys) -> db.auth().revoke(role, each, keys));
+            return PolicyChanges.report(last, "revoked", output);
         }
     }
 
@@ -192,23 +162,25 @@ public final class RoleCommand extends CommandGroup {
         }
     }
 
+    private record Row(String role, @Nullable Permission permission, @Nullable String prefix) {}
+
     static void print(List<RoleInfo> roles, Output output) {
-        Table table = new Table("ROLE", "PERMISSION", "PREFIX");
-        for (RoleJson role : json(roles)) {
+        List<Row> rows = new ArrayList<>();
+        for (RoleInfo role : roles) {
             if (role.grants().isEmpty()) {
-                table.add(List.of(role.name(), "-", "-"));
+                rows.add(new Row(role.name(), null, null));
             }
-            for (GrantJson grant : role.grants()) {
-                table.add(
-                        List.of(
-                                role.name(),
-                                grant.permission(),
-                                grant.prefix().isEmpty()
-                                        ? "(all keys)"
-                                        : '"' + output.encoded(grant.prefix()) + '"'));
+            for (Grant grant : role.grants()) {
+                String quoted = '"' + output.encoded(grant.prefix()) + '"';
+                String prefix = grant.prefix().isEmpty() ? "(all keys)" : quoted;
+                rows.add(new Row(role.name(), grant.permission(), prefix));
             }
         }
-        table.lines().forEach(output::line);
+        output.table(
+                new Table<>(rows)
+                        .column("ROLE", Row::role)
+                        .column("PERMISSION", Row::permission)
+                        .column("PREFIX", Row::prefix));
     }
 
     static List<RoleJson> json(List<RoleInfo> roles) {
@@ -221,6 +193,6 @@ public final class RoleCommand extends CommandGroup {
     }
 
     private static GrantJson json(Grant grant) {
-        return new GrantJson(Converters.Choice.name(grant.permission()), grant.prefix());
+        return new GrantJson(Output.nameOf(grant.permission()), grant.prefix());
     }
 }

@@ -6,9 +6,7 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.auth.Auth;
 import io.flaredb.client.auth.CallerInfo;
-import io.flaredb.client.auth.PolicyChange;
 import io.flaredb.client.auth.RoleInfo;
 import io.flaredb.client.auth.UserInfo;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -36,7 +34,6 @@ import picocli.CommandLine.Parameters;
             UserCommand.WhoAmI.class
         })
 public final class UserCommand extends CommandGroup {
-    record UserListJson(List<UserJson> users) {}
 
     record UserJson(String name, List<String> roles, List<TokenCommand.TokenJson> tokens) {}
 
@@ -47,7 +44,7 @@ public final class UserCommand extends CommandGroup {
             description = "Create a user.",
             footer =
                     "%nThe user authenticates with a token from 'user token create', or with a certificate from 'cert create-client'.")
-    static final class CreateUser extends PolicyChangeCommand {
+    static final class CreateUser extends ClientCommand {
         @Parameters(
                 index = "0",
                 paramLabel = "USER",
@@ -61,14 +58,17 @@ public final class UserCommand extends CommandGroup {
                 description = "Existing roles to give to the user.")
         private List<String> roles = new ArrayList<>();
 
-        CreateUser() {
-            super("created");
-        }
-
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.createUser(user, roles.toArray(String[]::new));
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(
+                    db.auth().createUser(user, roles.toArray(String[]::new)), "created", output);
         }
+    }
+
+    /** Base class for the commands that name an existing user. */
+    abstract static class ExistingUserCommand extends ClientCommand {
+        @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
+        String user;
     }
 
     @Command(
@@ -76,53 +76,35 @@ public final class UserCommand extends CommandGroup {
             description = "Delete a user and its tokens.",
             footer =
                     "%nThe user's certificates are rejected until a user of the same name is created. Its leases remain; see 'flaredb lease revoke-all'.")
-    static final class DeleteUser extends PolicyChangeCommand {
-        @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
-        private String user;
-
-        DeleteUser() {
-            super("deleted");
-        }
+    static final class DeleteUser extends ExistingUserCommand {
 
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.deleteUser(user);
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(db.auth().deleteUser(user), "deleted", output);
         }
     }
 
     @Command(name = "grant-role", description = "Give a role to a user.")
-    static final class GrantRole extends PolicyChangeCommand {
-        @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
-        private String user;
+    static final class GrantRole extends ExistingUserCommand {
 
         @Parameters(index = "1", paramLabel = "ROLE", description = "The role's name.")
         private String role;
 
-        GrantRole() {
-            super("granted");
-        }
-
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.grantRole(user, role);
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(db.auth().grantRole(user, role), "granted", output);
         }
     }
 
     @Command(name = "revoke-role", description = "Take a role from a user.")
-    static final class RevokeRole extends PolicyChangeCommand {
-        @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
-        private String user;
+    static final class RevokeRole extends ExistingUserCommand {
 
         @Parameters(index = "1", paramLabel = "ROLE", description = "The role's name.")
         private String role;
 
-        RevokeRole() {
-            super("revoked");
-        }
-
         @Override
-        PolicyChange change(Auth auth) {
-            return auth.revokeRole(user, role);
+        protected ExitCode run(FlareDb db, Output output) {
+            return PolicyChanges.report(db.auth().revokeRole(user, role), "revoked", output);
         }
     }
 
@@ -130,20 +112,12 @@ public final class UserCommand extends CommandGroup {
     static final class ListUsers extends ClientCommand {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            List<UserInfo> users = db.auth().users();
-            if (output.isJson()) {
-                output.json(new UserListJson(users.stream().map(UserCommand::json).toList()));
-            } else {
-                print(users, output);
-            }
-            return ExitCode.OK;
+            return output.list("users", table(db.auth().users()), UserCommand::json);
         }
     }
 
     @Command(name = "show", description = "Show a user's roles, grants and tokens.")
-    static final class ShowUser extends ClientCommand {
-        @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
-        private String user;
+    static final class ShowUser extends ExistingUserCommand {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
@@ -156,11 +130,11 @@ public final class UserCommand extends CommandGroup {
                     db.auth().roles().stream()
                             .filter(role -> found.roles().contains(role.name()))
                             .toList();
-            print(List.of(found), output);
+            output.table(table(List.of(found)));
             printRoles(roles, output);
             if (!found.tokens().isEmpty()) {
                 output.line("");
-                TokenCommand.print(TokenCommand.json(found), output);
+                output.table(TokenCommand.table(TokenCommand.json(found)));
             }
             return ExitCode.OK;
         }
@@ -173,32 +147,26 @@ public final class UserCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             CallerInfo caller = db.auth().whoAmI();
-            if (output.isJson()) {
-                output.json(
-                        new CallerJson(
-                                caller.user().orElse(null), RoleCommand.json(caller.roles())));
-            } else {
-                output.line(
-                        caller.user()
-                                .orElse(
-                                        "anonymous (the cluster has no TLS and allows every operation)"));
-                printRoles(caller.roles(), output);
-            }
-            return ExitCode.OK;
+            String anonymous = "anonymous (the cluster has no TLS and allows every operation)";
+            return output.result(
+                    new CallerJson(caller.user().orElse(null), RoleCommand.json(caller.roles())),
+                    () -> {
+                        output.line(caller.user().orElse(anonymous));
+                        printRoles(caller.roles(), output);
+                    });
         }
     }
 
-    private static void print(List<UserInfo> users, Output output) {
-        Table table = new Table("USER", "ROLES", "TOKENS");
-        for (UserInfo user : users) {
-            String none = user.name().equals(CallerIdentity.ROOT) ? "(all permissions)" : "-";
-            table.add(
-                    List.of(
-                            user.name(),
-                            user.roles().isEmpty() ? none : String.join(",", user.roles()),
-                            String.valueOf(user.tokens().size())));
-        }
-        table.lines().forEach(output::line);
+    private static Table<UserInfo> table(List<UserInfo> users) {
+        return new Table<>(users)
+                .column("USER", UserInfo::name)
+                .column("ROLES", UserCommand::roles)
+                .column("TOKENS", user -> user.tokens().size());
+    }
+
+    private static String roles(UserInfo user) {
+        String none = user.name().equals(CallerIdentity.ROOT) ? "(all permissions)" : "-";
+        return user.roles().isEmpty() ? none : String.join(",", user.roles());
     }
 
     private static void printRoles(List<RoleInfo> roles, Output output) {

@@ -1,11 +1,11 @@
 package io.flaredb.cli.backup;
 
-import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Between;
 import io.flaredb.cli.command.BulkCommand;
-import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.OutputCommand;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
@@ -17,7 +17,6 @@ import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
-import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -40,49 +39,26 @@ import picocli.CommandLine.Parameters;
         })
 public final class BackupCommand extends CommandGroup {
 
-    record BackupJson(
-            String id,
-            Uint64 clusterId,
-            Uint64 timestamp,
-            String created,
-            @Nullable String base,
-            long rawKeys,
-            long casKeys,
-            long omittedLeasedKeys,
-            List<BackupInfo.ExtensionKeySpace> extensions,
-            long dataBytes,
-            long storedBytes,
-            int users,
-            int roles,
-            int replicas,
-            List<Bytes> protectedPrefixes) {
-        BackupJson(BackupInfo info) {
-            this(
-                    info.id(),
-                    new Uint64(info.clusterId()),
-                    new Uint64(info.timestamp()),
-                    info.created().toString(),
-                    info.base().orElse(null),
-                    info.rawKeys(),
-                    info.casKeys(),
-                    info.omittedLeasedKeys(),
-                    info.extensions(),
-                    info.dataBytes(),
-                    info.storedBytes(),
-                    info.users(),
-                    info.roles(),
-                    info.replicas(),
-                    info.protectedPrefixes());
-        }
+    private static JsonFields json(BackupInfo info) {
+        return new JsonFields()
+                .add("id", info.id())
+                .addUnsigned("cluster_id", info.clusterId())
+                .addUnsigned("timestamp", info.timestamp())
+                .add("created", info.created().toString())
+                .add("base", info.base())
+                .add("raw_keys", info.rawKeys())
+                .add("cas_keys", info.casKeys())
+                .add("omitted_leased_keys", info.omittedLeasedKeys())
+                .add("extensions", info.extensions())
+                .add("data_bytes", info.dataBytes())
+                .add("stored_bytes", info.storedBytes())
+                .add("users", info.users())
+                .add("roles", info.roles())
+                .add("replicas", info.replicas())
+                .add("protected_prefixes", info.protectedPrefixes());
     }
 
-    record RestoreJson(BackupJson backup, Uint64 versionBase) {}
-
-    static final class Rate extends Converters.Size {
-        Rate() {
-            super(1L << 10, 1L << 40, "1KiB and 1024GiB");
-        }
-    }
+    record RestoreJson(JsonFields backup, Uint64 versionBase) {}
 
     @Command(
             name = "create",
@@ -104,10 +80,10 @@ public final class BackupCommand extends CommandGroup {
                         "Store only the changes since this backup. Both must be directories, or be in the same bucket. A restore needs both.")
         private @Nullable BackupLocation base;
 
+        @Between(min = "1KiB", max = "1024GiB")
         @Option(
                 names = "--rate-limit",
                 paramLabel = "SIZE",
-                converter = Rate.class,
                 description = "Read at most this much per second. Default: 128MiB.")
         private long rateLimit = BackupOptions.DEFAULT.rateLimit();
 
@@ -115,14 +91,14 @@ public final class BackupCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            warnIfReplicasDiffer(db);
+            warnIfReplicasDiffer(db, output);
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
                     base == null
                             ? create(db, full)
                             : keys.use(base, older -> create(db, full.withBase(older)));
             if (output.isJson()) {
-                output.json(new BackupJson(info));
+                output.json(json(info));
             } else {
                 output.line(
                         "created %s; wrote %s"
@@ -132,28 +108,21 @@ public final class BackupCommand extends CommandGroup {
             return ExitCode.OK;
         }
 
-        private void warnIfReplicasDiffer(FlareDb db) {
+        private static void warnIfReplicasDiffer(FlareDb db, Output output) {
             if (db.cluster().stores().stream()
                     .flatMap(store -> store.stats().stream())
                     .anyMatch(stats -> !stats.inconsistencies().isEmpty())) {
-                options.environment()
-                        .err()
-                        .println(
-                                "flaredb: warning: replicas differ, so this backup may have damaged data; keep the older backups, and run 'flaredb health'");
+                output.diagnostic(
+                        "warning: replicas differ, so this backup may have damaged data; keep the older backups, and run 'flaredb health'");
             }
         }
 
         private BackupInfo create(FlareDb db, BackupOptions settings) {
-            return StageProgressBar.run(
-                    options.environment(),
-                    progress ->
-                            keys.use(
-                                    location,
-                                    storage ->
-                                            db.backups()
-                                                    .create(
-                                                            storage,
-                                                            settings.withProgress(progress))));
+            return keys.useWithProgress(
+                    location,
+                    options,
+                    (storage, progress) ->
+                            db.backups().create(storage, settings.withProgress(progress)));
         }
     }
 
@@ -172,7 +141,6 @@ public final class BackupCommand extends CommandGroup {
         @Option(
                 names = "--above",
                 paramLabel = "NUMBER",
-                converter = Converters.Unsigned64.class,
                 description =
                         "Continue versions and timestamps above this one. Needed only if they jumped after the backup, as in an unsafe recovery.")
         private long above;
@@ -183,17 +151,11 @@ public final class BackupCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             RestoreOptions settings = RestoreOptions.DEFAULT.withAbove(above);
             RestoreResult result =
-                    StageProgressBar.run(
-                            options.environment(),
-                            progress ->
-                                    keys.use(
-                                            location,
-                                            storage ->
-                                                    db.backups()
-                                                            .restore(
-                                                                    storage,
-                                                                    settings.withProgress(
-                                                                            progress))));
+                    keys.useWithProgress(
+                            location,
+                            options,
+                            (storage, progress) ->
+                                    db.backups().restore(storage, settings.withProgress(progress)));
             if (result.replicas() < result.backup().replicas()) {
                 output.diagnostic(
                         "the original cluster had %1$d replicas per region, but this one has %2$d; add stores and run 'flaredb config set replicas %1$d'"
@@ -201,7 +163,7 @@ public final class BackupCommand extends CommandGroup {
             }
             Uint64 versionBase = new Uint64(result.versionBase());
             if (output.isJson()) {
-                output.json(new RestoreJson(new BackupJson(result.backup()), versionBase));
+                output.json(new RestoreJson(json(result.backup()), versionBase));
             } else {
                 output.line("restored " + summary(result.backup()));
                 output.line("versions and timestamps continue above " + versionBase);
@@ -212,13 +174,7 @@ public final class BackupCommand extends CommandGroup {
     }
 
     /** A command that needs no cluster. */
-    @Command(
-            sortOptions = false,
-            sortSynopsis = false,
-            parameterListHeading = "%nArguments:%n",
-            optionListHeading = "%nOptions:%n")
-    abstract static class OfflineCommand implements Runnable {
-        @Mixin private ClientOptions options;
+    abstract static class OfflineCommand extends OutputCommand {
 
         @Parameters(
                 paramLabel = "LOCATION",
@@ -233,18 +189,9 @@ public final class BackupCommand extends CommandGroup {
         abstract void print(BackupInfo info, Output output);
 
         @Override
-        public final void run() {
-            Output output = options.output();
-            BackupInfo info =
-                    StageProgressBar.run(
-                            options.environment(),
-                            progress -> keys.use(location, storage -> read(storage, progress)));
-            if (output.isJson()) {
-                output.json(new BackupJson(info));
-            } else {
-                print(info, output);
-            }
-            output.finish();
+        protected final ExitCode run(Output output) {
+            BackupInfo info = keys.useWithProgress(location, options, this::read);
+            return output.result(json(info), () -> print(info, output));
         }
     }
 

@@ -40,7 +40,7 @@ sealed interface BackupLocation {
                 throw new TypeConversionException(
                         "'%s' is neither a directory nor s3://BUCKET/PREFIX".formatted(text));
             }
-            return new Directory(new Converters.FilePath().convert(text));
+            return new Directory(Converters.path(text));
         }
     }
 }

@@ -2,8 +2,8 @@ package io.flaredb.cli.bench;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -27,23 +27,17 @@ final class BenchExpiryCommand extends ClientCommand {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
     private static final Duration MAX_DELAY = Duration.ofMinutes(10);
 
-    @Option(
-            names = "--keys",
-            paramLabel = "N",
-            defaultValue = "100000",
-            converter = BenchConverters.Keys.class,
-            description = "Number of keys. Default: 100000.")
-    private int keys;
+    @AtMost(100_000_000)
+    @Option(names = "--keys", paramLabel = "N", description = "Number of keys. Default: 100000.")
+    private int keys = 100_000;
 
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            defaultValue = "20s",
-            converter = Converters.Durations.class,
             description =
                     "Time from the first write to the deadline. It must suffice to write all keys."
                             + " Default: 20s.")
-    private Duration ttl = Duration.ZERO;
+    private Duration ttl = Duration.ofSeconds(20);
 
     record ResultJson(int keys, long delayMs) {}
 
@@ -70,12 +64,9 @@ final class BenchExpiryCommand extends ClientCommand {
             BenchRequests.sleep(POLL_INTERVAL);
         }
         long delay = Duration.ofNanos(System.nanoTime() - deadline).toMillis();
-        if (output.isJson()) {
-            output.json(new ResultJson(keys, delay));
-        } else {
-            output.line(keys + " keys were gone " + delay + " ms after their deadline");
-        }
-        return ExitCode.OK;
+        return output.result(
+                new ResultJson(keys, delay),
+                keys + " keys were gone " + delay + " ms after their deadline");
     }
 
     private Duration until(long deadline) {

@@ -1,8 +1,8 @@
 package io.flaredb.cli.bench;
 
 import io.flaredb.bench.CpuTime;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
@@ -24,37 +24,28 @@ import picocli.CommandLine.Option;
                 "Keep leases alive, and measure the CPU time that this takes. Exits with 1 if a"
                         + " lease is lost. The leases expire afterwards.")
 final class BenchLeasesCommand extends ClientCommand {
-    @Option(
-            names = "--leases",
-            paramLabel = "N",
-            defaultValue = "10000",
-            converter = BenchConverters.Leases.class,
-            description = "Number of leases. Default: 10000.")
-    private int count;
+    @AtMost(1_000_000)
+    @Option(names = "--leases", paramLabel = "N", description = "Number of leases. Default: 10000.")
+    private int count = 10_000;
 
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            defaultValue = "10s",
-            converter = Converters.Durations.class,
             description = "TTL of each lease. Default: 10s.")
-    private Duration ttl = Duration.ZERO;
+    private Duration ttl = Duration.ofSeconds(10);
 
+    @AtMost(86_400)
     @Option(
             names = "--seconds",
             paramLabel = "N",
-            defaultValue = "30",
-            converter = BenchConverters.Seconds.class,
             description = "Measurement time in seconds, from 1 to 86400. Default: 30.")
-    private int seconds;
+    private int seconds = 30;
 
     @Option(
             names = "--warm-up",
             paramLabel = "DURATION",
-            defaultValue = "30s",
-            converter = Converters.Durations.class,
             description = "Time between the last grant and the measurement. Default: 30s.")
-    private Duration warmUp = Duration.ZERO;
+    private Duration warmUp = Duration.ofSeconds(30);
 
     @Mixin private ServerPidOption serverPids;
 

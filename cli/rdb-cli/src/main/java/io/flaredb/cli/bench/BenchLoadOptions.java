@@ -2,69 +2,60 @@ package io.flaredb.cli.bench;
 
 import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.WarmUp;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.UsageException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** The options shared by the benchmark commands: concurrency, duration, value size and progress. */
 public final class BenchLoadOptions {
     private static final Duration DEFAULT_WARM_UP_LIMIT = Duration.ofSeconds(60);
 
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
-
+    @AtMost(65_536)
     @Option(
             names = "--in-flight",
             paramLabel = "N",
             split = ",",
             defaultValue = "1,64,256",
-            converter = BenchConverters.InFlight.class,
             description =
                     "Comma-separated concurrency levels: the maximum number of operations in"
                             + " flight. Default: 1,64,256.")
     private List<Integer> inFlight = new ArrayList<>();
 
+    @AtMost(86_400)
     @Option(
             names = "--seconds",
             paramLabel = "N",
-            defaultValue = "10",
-            converter = BenchConverters.Seconds.class,
             description = "Measurement time per load in seconds, from 1 to 86400. Default: 10.")
-    private int seconds;
+    private int seconds = 10;
 
     @Option(
             names = "--warm-up",
             paramLabel = "DURATION",
-            defaultValue = "10s",
-            converter = Converters.Durations.class,
             description =
                     "Minimum warm-up per load. Warm-up continues until the throughput is steady."
                             + " Default: 10s.")
-    private Duration warmUp;
+    private Duration warmUp = Duration.ofSeconds(10);
 
     @Option(
             names = "--warm-up-limit",
             paramLabel = "DURATION",
-            converter = Converters.Durations.class,
             description = "Maximum warm-up per load. Default: 60s, or --warm-up if that is longer.")
     private @Nullable Duration warmUpLimit;
 
+    @AtMost(SizeLimits.MAX_VALUE_BYTES)
     @Option(
             names = "--value-size",
             paramLabel = "BYTES",
-            defaultValue = "128",
-            converter = BenchConverters.ValueSize.class,
             description = "Size of each value in bytes, from 1 to 4194304. Default: 128.")
-    private int valueBytes;
+    private int valueBytes = 128;
 
     @Option(
             names = "--progress",
@@ -87,8 +78,7 @@ public final class BenchLoadOptions {
      */
     void requireDistinct(String option, List<?> values) {
         if (Set.copyOf(values).size() < values.size()) {
-            throw new ParameterException(
-                    mixee.commandLine(), option + " contains a duplicate: " + values);
+            throw new UsageException(option + " contains a duplicate: " + values);
         }
     }
 
@@ -106,8 +96,7 @@ public final class BenchLoadOptions {
             return new WarmUp(warmUp, longer ? warmUp : DEFAULT_WARM_UP_LIMIT);
         }
         if (warmUpLimit.compareTo(warmUp) < 0) {
-            throw new ParameterException(
-                    mixee.commandLine(),
+            throw new UsageException(
                     "--warm-up-limit is %d ms; it must be at least --warm-up (%d ms)"
                             .formatted(warmUpLimit.toMillis(), warmUp.toMillis()));
         }

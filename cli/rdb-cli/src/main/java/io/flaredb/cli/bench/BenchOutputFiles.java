@@ -1,10 +1,9 @@
 package io.flaredb.cli.bench;
 
+import io.flaredb.cli.output.UsageException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
 
 /** Validates the output files of a benchmark before it starts, so that a long run is not wasted. */
 final class BenchOutputFiles {
@@ -14,21 +13,21 @@ final class BenchOutputFiles {
      * Checks that a file can be written.
      *
      * @param file null if the option was not given
-     * @throws ParameterException if it cannot be written
+     * @throws UsageException if it cannot be written
      */
-    static void check(CommandSpec spec, String option, @Nullable Path file) {
+    static void check(String option, @Nullable Path file) {
         if (file == null) {
             return;
         }
         Path directory = file.toAbsolutePath().getParent();
         if (Files.isDirectory(file)) {
-            throw cannotWrite(spec, option, file, "it is a directory");
+            throw cannotWrite(option, file, "it is a directory");
         }
         if (directory == null || !Files.isDirectory(directory)) {
-            throw cannotWrite(spec, option, file, "no such directory: " + directory);
+            throw cannotWrite(option, file, "no such directory: " + directory);
         }
         if (!Files.isWritable(Files.exists(file) ? file : directory)) {
-            throw cannotWrite(spec, option, file, "permission denied");
+            throw cannotWrite(option, file, "permission denied");
         }
     }
 
@@ -37,9 +36,7 @@ final class BenchOutputFiles {
         return one.toAbsolutePath().normalize().equals(other.toAbsolutePath().normalize());
     }
 
-    private static ParameterException cannotWrite(
-            CommandSpec spec, String option, Path file, String reason) {
-        return new ParameterException(
-                spec.commandLine(), "%s: cannot write %s: %s".formatted(option, file, reason));
+    private static UsageException cannotWrite(String option, Path file, String reason) {
+        return new UsageException("%s: cannot write %s: %s".formatted(option, file, reason));
     }
 }

@@ -19,14 +19,19 @@ final class BenchRequests {
     /** Sends {@code count} requests, a bounded number at a time, and throws the first failure. */
     static void runAll(int count, IntFunction<CompletableFuture<?>> request) {
         Queue<CompletableFuture<?>> inFlight = new ArrayDeque<>();
-        try {
-            for (int i = 0; i < count; i++) {
-                if (inFlight.size() == IN_FLIGHT) {
-                    inFlight.remove().join();
-                }
-                inFlight.add(request.apply(i));
+        for (int i = 0; i < count; i++) {
+            if (inFlight.size() == IN_FLIGHT) {
+                join(inFlight.remove());
             }
-            inFlight.forEach(CompletableFuture::join);
+            inFlight.add(request.apply(i));
+        }
+        inFlight.forEach(BenchRequests::join);
+    }
+
+    /** Waits for a future, and throws its failure. */
+    static void join(CompletableFuture<?> future) {
+        try {
+            future.join();
         } catch (CompletionException e) {
             throw e.getCause() instanceof RuntimeException failure ? failure : e;
         }

@@ -13,12 +13,14 @@ import io.flaredb.bench.report.JsonReport;
 import io.flaredb.bench.report.Machine;
 import io.flaredb.bench.report.PlotReport;
 import io.flaredb.bench.report.Report;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.InterruptOnShutdown;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -32,7 +34,6 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb bench run}, which generates load on a cluster. */
@@ -52,8 +53,6 @@ final class BenchRunCommand extends ClientCommand {
             paramLabel = "NAME",
             split = ",",
             defaultValue = "put,get,cas",
-            converter = BenchConverters.Workloads.class,
-            completionCandidates = BenchConverters.Workloads.class,
             description =
                     "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan,"
                             + " mixed, tso, watch-latency, watch-fanout, lock or transfer. Default: put,get,cas.")
@@ -61,65 +60,61 @@ final class BenchRunCommand extends ClientCommand {
 
     @Mixin private BenchLoadOptions load;
 
+    @AtMost(10_000)
     @Option(
             names = "--clients",
             paramLabel = "N",
-            defaultValue = "1",
-            converter = BenchConverters.Clients.class,
             description =
                     "Number of clients that share the operations in flight, from 1 to 10000. Each"
                             + " has its own connections and session. With several clients, --in-flight"
                             + " defaults to one operation per client. Default: 1.")
-    private int clients;
+    private int clients = 1;
 
     @Mixin private ServerPidOption serverPids;
 
+    @AtMost(10_000_000)
     @Option(
             names = "--rate",
             paramLabel = "N",
-            converter = BenchConverters.Rate.class,
             description =
                     "Start this many operations per second (open loop), and measure latency from"
                             + " each scheduled start. Default: start an operation when another"
                             + " completes (closed loop).")
     private @Nullable Integer rate;
 
+    @AtMost(100_000_000)
     @Option(
             names = "--keys",
             paramLabel = "N",
-            converter = BenchConverters.Keys.class,
             description =
                     "Number of keys, up to 100000000. Default: 100000, or fewer if their values"
                             + " would exceed 1 GiB.")
     private @Nullable Integer keys;
 
+    @AtMost(999_999)
     @Option(
             names = "--contended-keys",
             paramLabel = "N",
-            defaultValue = "16",
-            converter = BenchConverters.ContendedKeys.class,
             description = "Number of keys for cas-contended, up to 999999. Default: 16.")
-    private int contendedKeys;
+    private int contendedKeys = 16;
 
+    @AtMost(100_000)
     @Option(
             names = "--watchers",
             paramLabel = "N",
-            defaultValue = "" + DataSet.DEFAULT_WATCHERS,
-            converter = BenchConverters.Watchers.class,
             description =
                     "Number of watchers for watch-fanout, up to 100000. Each operation delivers one"
                             + " event to every watcher. Default: 1000.")
-    private int watchers;
+    private int watchers = DataSet.DEFAULT_WATCHERS;
 
+    @AtMost(100)
     @Option(
             names = "--runs",
             paramLabel = "N",
-            defaultValue = "1",
-            converter = BenchConverters.Runs.class,
             description =
                     "Number of rounds over all loads, from 1 to 100. The table shows the median."
                             + " Default: 1.")
-    private int runs;
+    private int runs = 1;
 
     @Option(
             names = "--json",
@@ -142,11 +137,10 @@ final class BenchRunCommand extends ClientCommand {
     protected ExitCode run(FlareDb db, Output output) {
         WarmUp warmUp = load.warmUp();
         load.requireDistinct("--workload", workloads.stream().map(BenchTable::name).toList());
-        BenchOutputFiles.check(spec, "--json", json);
-        BenchOutputFiles.check(spec, "--plot", plot);
+        BenchOutputFiles.check("--json", json);
+        BenchOutputFiles.check("--plot", plot);
         if (json != null && plot != null && BenchOutputFiles.same(json, plot)) {
-            throw new ParameterException(
-                    spec.commandLine(), "--json and --plot are the same file: " + json);
+            throw new UsageException("--json and --plot are the same file: " + json);
         }
         if (plot != null) {
             try {
@@ -159,8 +153,7 @@ final class BenchRunCommand extends ClientCommand {
         int keyCount =
                 keys == null ? DataSet.defaultKeyCount(load.valueBytes(), maxInFlight) : keys;
         if (maxInFlight > keyCount) {
-            throw new ParameterException(
-                    spec.commandLine(),
+            throw new UsageException(
                     "--in-flight is %d but --keys is %d; each operation in flight needs its own key"
                             .formatted(maxInFlight, keyCount));
         }
@@ -189,8 +182,7 @@ final class BenchRunCommand extends ClientCommand {
         int lowest = Collections.min(load.inFlight());
         // In watch-fanout, a client without an operation still has watchers.
         if (lowest < clients && !workloads.equals(List.of(Workload.WATCH_FANOUT))) {
-            throw new ParameterException(
-                    spec.commandLine(),
+            throw new UsageException(
                     "--in-flight is %d but --clients is %d; each client needs an operation in flight"
                             .formatted(lowest, clients));
         }
@@ -247,11 +239,7 @@ final class BenchRunCommand extends ClientCommand {
      * outputs.
      */
     private void report(Report report, Output output) {
-        if (output.isJson()) {
-            output.json(JsonReport.of(report));
-        } else {
-            BenchTable.of(report.summaries()).lines().forEach(output::line);
-        }
+        output.result(JsonReport.of(report), () -> output.table(BenchTable.of(report.summaries())));
         options.environment().out().flush();
         List<String> errors = new ArrayList<>();
         write(json, file -> JsonReport.write(report, file), errors);

@@ -1,12 +1,10 @@
 package io.flaredb.cli.bench;
 
-import io.flaredb.bench.LoadResult;
 import io.flaredb.bench.Workload;
 import io.flaredb.bench.report.Summary;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -21,50 +19,34 @@ public final class BenchTable {
      *
      * @param summaries must not be empty
      */
-    static Table of(List<Summary> summaries) {
-        boolean several = summaries.getFirst().runs() > 1;
-        boolean atRate = summaries.getFirst().median().options().isFixedRate();
-        List<String> header = new ArrayList<>(List.of("WORKLOAD", "IN FLIGHT", "PER SECOND"));
-        if (several) {
-            header.addAll(List.of("MIN/S", "MAX/S"));
+    static Table<Summary> of(List<Summary> summaries) {
+        Table<Summary> table =
+                new Table<>(summaries)
+                        .column("WORKLOAD", load -> load.median().options().workload())
+                        .column("IN FLIGHT", load -> load.median().options().inFlight())
+                        .column("PER SECOND", load -> whole(load.median().perSecond()));
+        if (summaries.getFirst().runs() > 1) {
+            table.column("MIN/S", load -> whole(load.minPerSecond()))
+                    .column("MAX/S", load -> whole(load.maxPerSecond()));
         }
-        header.addAll(List.of("P50 MS", "P90 MS", "P99 MS", "P99.9 MS", "MAX MS"));
-        header.addAll(List.of("SERVER CPU US/OP", "CLIENT CPU US/OP"));
-        header.addAll(List.of("CONFLICTS", "FAILED"));
-        if (atRate) {
-            header.add("NOT SENT");
-        }
-        Table table = new Table(header.toArray(String[]::new));
-        for (Summary summary : summaries) {
-            LoadResult result = summary.median();
-            List<String> row = new ArrayList<>();
-            row.add(name(result.options().workload()));
-            row.add(Integer.toString(result.options().inFlight()));
-            row.add(whole(result.perSecond()));
-            if (several) {
-                row.add(whole(summary.minPerSecond()));
-                row.add(whole(summary.maxPerSecond()));
-            }
-            row.add(millis(result.latencies().p50()));
-            row.add(millis(result.latencies().p90()));
-            row.add(millis(result.latencies().p99()));
-            row.add(millis(result.latencies().p999()));
-            row.add(millis(result.latencies().max()));
-            row.add(micros(result.serverCpuMicros()));
-            row.add(micros(result.clientCpuMicros()));
-            row.add(Long.toString(result.conflicts()));
-            row.add(Long.toString(summary.failures()));
-            if (atRate) {
-                row.add(Long.toString(summary.notSent()));
-            }
-            table.add(row);
+        table.column("P50 MS", load -> millis(load.median().latencies().p50()))
+                .column("P90 MS", load -> millis(load.median().latencies().p90()))
+                .column("P99 MS", load -> millis(load.median().latencies().p99()))
+                .column("P99.9 MS", load -> millis(load.median().latencies().p999()))
+                .column("MAX MS", load -> millis(load.median().latencies().max()))
+                .column("SERVER CPU US/OP", load -> micros(load.median().serverCpuMicros()))
+                .column("CLIENT CPU US/OP", load -> micros(load.median().clientCpuMicros()))
+                .column("CONFLICTS", load -> load.median().conflicts())
+                .column("FAILED", Summary::failures);
+        if (summaries.getFirst().median().options().isFixedRate()) {
+            table.column("NOT SENT", Summary::notSent);
         }
         return table;
     }
 
     /** Returns the workload's name on the command line. */
     public static String name(Workload workload) {
-        return Converters.Choice.name(workload);
+        return Output.nameOf(workload);
     }
 
     public static String whole(double number) {

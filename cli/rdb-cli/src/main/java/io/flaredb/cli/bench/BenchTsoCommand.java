@@ -1,14 +1,13 @@
 package io.flaredb.cli.bench;
 
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.tso.AsyncTso;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.LongAdder;
@@ -20,29 +19,25 @@ import picocli.CommandLine.Option;
         name = "tso",
         description = "Measure timestamps per second. Each call requests one timestamp.")
 final class BenchTsoCommand extends ClientCommand {
+    @AtMost(65_536)
     @Option(
             names = "--in-flight",
             paramLabel = "N",
-            defaultValue = "1024",
-            converter = BenchConverters.InFlight.class,
             description = "Number of concurrent calls. Default: 1024.")
-    private int inFlight;
+    private int inFlight = 1_024;
 
+    @AtMost(86_400)
     @Option(
             names = "--seconds",
             paramLabel = "N",
-            defaultValue = "10",
-            converter = BenchConverters.Seconds.class,
             description = "Measurement time in seconds, from 1 to 86400. Default: 10.")
-    private int seconds;
+    private int seconds = 10;
 
     @Option(
             names = "--warm-up",
             paramLabel = "DURATION",
-            defaultValue = "10s",
-            converter = Converters.Durations.class,
             description = "Warm-up time. Default: 10s.")
-    private Duration warmUp = Duration.ZERO;
+    private Duration warmUp = Duration.ofSeconds(10);
 
     record ResultJson(int inFlight, long timestampsPerSecond) {}
 
@@ -55,12 +50,9 @@ final class BenchTsoCommand extends ClientCommand {
     protected ExitCode run(FlareDb db, Output output) {
         new Run(db.tso().async(), warmUp).measure(inFlight);
         long rate = new Run(db.tso().async(), Duration.ofSeconds(seconds)).measure(inFlight);
-        if (output.isJson()) {
-            output.json(new ResultJson(inFlight, rate));
-        } else {
-            output.line(rate + " timestamps per second with " + inFlight + " calls in flight");
-        }
-        return ExitCode.OK;
+        return output.result(
+                new ResultJson(inFlight, rate),
+                rate + " timestamps per second with " + inFlight + " calls in flight");
     }
 
     /** A closed loop: each completed call starts the next one until the time is up. */
@@ -83,11 +75,7 @@ final class BenchTsoCommand extends ClientCommand {
             for (int i = 0; i < inFlight; i++) {
                 call();
             }
-            try {
-                done.join();
-            } catch (CompletionException e) {
-                throw e.getCause() instanceof RuntimeException failure ? failure : e;
-            }
+            BenchRequests.join(done);
             return Math.round(completed.sum() * 1e9 / (System.nanoTime() - startNanos));
         }
 

@@ -5,39 +5,25 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import java.time.Duration;
-import java.util.concurrent.Callable;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
-import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 
 /** Base class for commands that send requests to a cluster and write the result to stdout. */
-@Command(
-        sortOptions = false,
-        sortSynopsis = false,
-        parameterListHeading = "%nArguments:%n",
-        optionListHeading = "%nOptions:%n")
-public abstract class ClientCommand implements Callable<Integer> {
-    @Mixin protected ClientOptions options;
+public abstract class ClientCommand extends OutputCommand {
 
     @Mixin protected PdOption pd;
 
     @Override
-    public final Integer call() {
-        Output output = options.output();
+    protected final ExitCode run(Output output) {
         if (defaultTimeout().compareTo(standardTimeout()) > 0) {
             requireCluster();
         }
         try (FlareDb db = connect()) {
             ExitCode exitCode = run(db, output);
-            output.finish();
-            return exitStatus(exitCode);
+            output.finish(); // before the client closes, which can take time
+            return exitCode;
         }
-    }
-
-    /** Returns the process's exit status for the result of {@link #run}. */
-    protected int exitStatus(ExitCode result) {
-        return result.number();
     }
 
     /** Creates a client from the options. The caller must close it. */
@@ -79,7 +65,7 @@ public abstract class ClientCommand implements Callable<Integer> {
      *
      * @throws CommandException if the command fails for a reason of its own
      * @throws io.flaredb.client.FlareDbException if a request fails
-     * @throws picocli.CommandLine.ParameterException if an argument is invalid
+     * @throws io.flaredb.cli.output.UsageException if an argument is invalid
      */
     protected abstract ExitCode run(FlareDb db, Output output);
 }

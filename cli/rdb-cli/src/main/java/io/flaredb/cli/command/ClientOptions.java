@@ -5,22 +5,23 @@ import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.OutputFormat;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.Executor;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /**
  * The options shared by all client commands. They may appear before or after the subcommand; see
  * {@link InheritedOptions}.
  */
+@SuppressWarnings("UnusedVariable") // read through picocli's model
 public final class ClientOptions {
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;
@@ -35,7 +36,6 @@ public final class ClientOptions {
             names = "--timeout",
             paramLabel = "DURATION",
             order = 101,
-            converter = Converters.Durations.class,
             description =
                     "Timeout for each request (a scan sends one per page), from 1ms to 1440m."
                             + " Units: ms, s, m, h. Default: 5s; longer for import and backups, for store compact and for region add-peer,"
@@ -64,13 +64,9 @@ public final class ClientOptions {
                             + " Default: utf8.")
     private @Nullable Encoding encoding;
 
-    @SuppressWarnings("UnusedVariable") // read by picocli
-    @Mixin
-    private TlsOptions tls;
+    @Mixin private TlsOptions tls;
 
-    @SuppressWarnings("UnusedVariable") // read by picocli
-    @Mixin
-    private TokenOption token;
+    @Mixin private TokenOption token;
 
     private @Nullable FlareDbOptions authenticated; // cached, because a token may come from a pipe
 
@@ -78,11 +74,11 @@ public final class ClientOptions {
      * Returns the client's default settings with the TLS files of this command, and without its
      * token.
      *
-     * @throws ParameterException if the options are incomplete
+     * @throws UsageException if the options are incomplete
      */
     public FlareDbOptions connection() {
         return TlsOptions.apply(mixee, FlareDbOptions.defaults())
-                .withEndpointsOnly(inherited(options -> options.endpointsOnly, false));
+                .withEndpointsOnly(inherited("--endpoints-only", Boolean.class, false));
     }
 
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */
@@ -96,7 +92,7 @@ public final class ClientOptions {
 
     /** Returns the value of {@code --timeout}, or the default if it is not given. */
     public Duration timeout(Duration defaultValue) {
-        return inherited(options -> options.timeout, defaultValue);
+        return inherited("--timeout", Duration.class, defaultValue);
     }
 
     /** Returns a writer for the command's result. */
@@ -108,8 +104,7 @@ public final class ClientOptions {
      * Returns the value of {@code --output} for a command, which may inherit it from its parents.
      */
     public static OutputFormat outputFormat(CommandSpec command) {
-        OutputFormat format =
-                InheritedOptions.find(command, ClientOptions.class, options -> options.output);
+        OutputFormat format = InheritedOptions.find(command, "--output", OutputFormat.class);
         return format == null ? OutputFormat.TEXT : format;
     }
 
@@ -117,13 +112,13 @@ public final class ClientOptions {
      * Decodes a key or value from the command line.
      *
      * @param label the argument's name in the help text
-     * @throws ParameterException if the text is not valid in the selected encoding
+     * @throws UsageException if the text is not valid in the selected encoding
      */
     public Bytes decode(String label, String text) {
         try {
             return encoding().decode(text);
         } catch (IllegalArgumentException e) {
-            throw new ParameterException(mixee.commandLine(), label + " " + e.getMessage(), e);
+            throw new UsageException(label + " " + e.getMessage(), e);
         }
     }
 
@@ -132,11 +127,10 @@ public final class ClientOptions {
     }
 
     private Encoding encoding() {
-        return inherited(options -> options.encoding, Encoding.UTF8);
+        return inherited("--encoding", Encoding.class, Encoding.UTF8);
     }
 
-    private <T> T inherited(Function<ClientOptions, @Nullable T> option, T defaultValue) {
-        T value = InheritedOptions.find(mixee, ClientOptions.class, option);
-        return value == null ? defaultValue : value;
+    private <T> T inherited(String name, Class<T> type, T defaultValue) {
+        return Objects.requireNonNullElse(InheritedOptions.find(mixee, name, type), defaultValue);
     }
 }

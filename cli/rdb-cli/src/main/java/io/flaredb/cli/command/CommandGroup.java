@@ -1,11 +1,11 @@
 package io.flaredb.cli.command;
 
-import java.util.LinkedHashSet;
-import java.util.Set;
+import io.flaredb.cli.output.UsageException;
+import java.util.List;
+import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** Base class for commands that only group subcommands, such as {@code flaredb raw}. */
@@ -15,33 +15,25 @@ import picocli.CommandLine.Spec;
         parameterListHeading = "%nArguments:%n",
         commandListHeading = "%nCommands:%n",
         optionListHeading = "%nOptions:%n")
+@SuppressWarnings("UnusedVariable") // picocli reads the mixins
 public abstract class CommandGroup implements Runnable {
     @Spec private CommandSpec spec;
 
-    @SuppressWarnings("UnusedVariable") // read by picocli
-    @Mixin
-    private ClientOptions options;
+    @Mixin private ClientOptions options;
 
-    @SuppressWarnings("UnusedVariable") // read by picocli
-    @Mixin
-    private PdOption pd;
+    @Mixin private PdOption pd;
 
     @Override
     public final void run() {
-        throw new ParameterException(
-                spec.commandLine(),
+        throw new UsageException(
                 "missing command; expected one of " + String.join(", ", commandsOf(spec)));
     }
 
     /** Returns the names of the group's subcommands, excluding hidden ones. */
-    public static Set<String> commandsOf(CommandSpec group) {
-        Set<String> names = new LinkedHashSet<>();
-        group.subcommands()
-                .forEach((name, command) -> {
-                    if (!command.getCommandSpec().usageMessage().hidden()) {
-                        names.add(name);
-                    }
-                });
-        return names;
+    public static List<String> commandsOf(CommandSpec group) {
+        return group.subcommands().values().stream()
+                .filter(command -> !command.getCommandSpec().usageMessage().hidden())
+                .map(CommandLine::getCommandName)
+                .toList();
     }
 }

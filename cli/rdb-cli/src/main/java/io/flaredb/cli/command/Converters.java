@@ -1,226 +1,213 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.Encoding;
+import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.OutputFormat;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.pd.PdOptions;
+import java.lang.reflect.Field;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Locale;
+import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine;
 import picocli.CommandLine.ITypeConverter;
+import picocli.CommandLine.Model.ArgSpec;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Model.PositionalParamSpec;
+import picocli.CommandLine.ScopeType;
 import picocli.CommandLine.TypeConversionException;
 
 /**
- * Parsers for option values. Each error message states the rejected value and the accepted range.
+ * Parsers for option values. An option without a {@code converter} gets the one for its type and
+ * its {@link AtMost} or {@link Between}. Each error message states the rejected value and the
+ * accepted range.
  */
 public final class Converters {
+    private static final Pattern DURATION = Pattern.compile("([0-9]{1,12})(ms|s|m|h|d)");
+    private static final Pattern SIZE = Pattern.compile("([0-9]{1,10})([KMG])iB");
+
     private Converters() {}
 
+    /** Installs the parsers in a command and its current subcommands, and returns the command. */
+    public static CommandLine install(CommandLine command) {
+        addBounds(command.getCommandSpec());
+        return command.registerConverter(Path.class, Converters::path)
+                .registerConverter(long.class, Converters::unsigned64)
+                .registerConverter(Long.class, Converters::unsigned64)
+                .registerConverter(Duration.class, text -> duration(text, "1ms", "1440m", ""))
+                .registerConverter(HostAndPort.class, text -> parse(text, HostAndPort::parse))
+                .registerConverter(LeaseId.class, text -> parse(text, LeaseId::parse));
+    }
+
+    /**
+     * picocli's arguments are immutable. All are added again, so that the help keeps their order.
+     */
+    private static void addBounds(CommandSpec command) {
+        command.subcommands().values().forEach(each -> addBounds(each.getCommandSpec()));
+        List<ArgSpec> arguments =
+                command.args().stream()
+                        .filter(each -> each.scopeType() == ScopeType.LOCAL && !each.inherited())
+                        .toList();
+        if (arguments.stream().anyMatch(each -> converterOf(each) != null)) {
+            arguments.forEach(command::remove);
+            arguments.forEach(each -> command.add(withConverter(each)));
+        }
+    }
+
+    private static ArgSpec withConverter(ArgSpec argument) {
+        ITypeConverter<?> converter = converterOf(argument);
+        if (converter == null) {
+            return argument;
+        }
+        if (argument instanceof OptionSpec option) {
+            return option.toBuilder()
+                    .converters(converter)
+                    .completionCandidates(converter instanceof Choice<?> names ? names : null)
+                    .build();
+        }
+        return ((PositionalParamSpec) argument).toBuilder().converters(converter).build();
+    }
+
+    /** Returns null if the argument names its converter, or if its type determines it. */
+    private static @Nullable ITypeConverter<?> converterOf(ArgSpec argument) {
+        if (argument.converters().length > 0 || !(argument.userObject() instanceof Field field)) {
+            return null;
+        }
+        Class<?> type = argument.auxiliaryTypes()[0];
+        if (type.isEnum()) {
+            return new Choice<>((Enum<?>[]) type.getEnumConstants());
+        }
+        AtMost atMost = field.getAnnotation(AtMost.class);
+        if (atMost != null) {
+            return text -> count(text, atMost.value());
+        }
+        Between range = field.getAnnotation(Between.class);
+        if (range == null) {
+            return null;
+        }
+        String zero = range.orZero() ? "0 or " : "";
+        return type == Duration.class
+                ? text -> duration(text, range.min(), range.max(), zero)
+                : text -> size(text, range.min(), range.max(), zero);
+    }
+
+    /** Applies a parser that throws {@link IllegalArgumentException}. */
+    public static <S, T> T parse(S input, Function<S, T> parser) {
+        try {
+            return parser.apply(input);
+        } catch (IllegalArgumentException e) {
+            throw new TypeConversionException(e.getMessage());
+        }
+    }
+
     /** Parses an unsigned 64-bit integer into a {@code long}. */
-    public static final class Unsigned64 implements ITypeConverter<Long> {
-        @Override
-        public Long convert(String text) {
-            try {
-                // parseUnsignedLong alone would accept a leading plus sign.
-                if (text.chars().allMatch(c -> c >= '0' && c <= '9')) {
-                    return Long.parseUnsignedLong(text);
-                }
-            } catch (NumberFormatException e) {
-                // Empty or too large; rejected below.
+    public static long unsigned64(String text) {
+        try {
+            // parseUnsignedLong alone would accept a leading plus sign.
+            if (text.chars().allMatch(c -> c >= '0' && c <= '9')) {
+                return Long.parseUnsignedLong(text);
             }
-            throw invalid(text, "an integer between 0 and 18446744073709551615");
+        } catch (NumberFormatException e) {
+            // Empty or too large; rejected below.
         }
+        throw invalid(text, "an integer between 0 and 18446744073709551615");
     }
 
-    /** Parses an integer between 1 and a maximum. */
-    public abstract static class Count implements ITypeConverter<Integer> {
-        private final int max;
-
-        protected Count(int max) {
-            this.max = max;
-        }
-
-        @Override
-        public Integer convert(String text) {
-            try {
-                int number = Integer.parseInt(text);
-                if (number >= 1 && number <= max) {
-                    return number;
-                }
-            } catch (NumberFormatException e) {
-                // Rejected below.
+    private static int count(String text, int max) {
+        try {
+            int number = Integer.parseInt(text);
+            if (number >= 1 && number <= max) {
+                return number;
             }
-            throw invalid(text, "an integer between 1 and " + max);
+        } catch (NumberFormatException e) {
+            // Rejected below.
         }
+        throw invalid(text, "an integer between 1 and " + max);
     }
 
-    /** Parses a duration such as {@code 500ms}, {@code 5s} or {@code 2m}. */
-    public static class Durations implements ITypeConverter<Duration> {
-        private static final Pattern DURATION = Pattern.compile("([0-9]{1,9})(ms|s|m|h)");
-
-        private final Duration min;
-        private final Duration max;
-        private final String expected;
-
-        Durations() {
-            this(Duration.ofMillis(1), Duration.ofDays(1), "1ms and 1440m");
+    /** Parses a duration such as {@code 500ms}. {@code zero} is empty unless a bare 0 is valid. */
+    private static Duration duration(String text, String min, String max, String zero) {
+        if (text.equals("0") && !zero.isEmpty()) {
+            return Duration.ZERO;
         }
-
-        /**
-         * @param range the two bounds as error messages show them, joined by "and"
-         */
-        protected Durations(Duration min, Duration max, String range) {
-            this.min = min;
-            this.max = max;
-            this.expected = "a duration between " + range + " (units: ms, s, m, h; for example 5s)";
+        boolean hasDays = max.endsWith("d");
+        Duration value = durationOf(text);
+        if (value.compareTo(durationOf(min)) >= 0
+                && value.compareTo(durationOf(max)) <= 0
+                && (hasDays || !text.endsWith("d"))) {
+            return value;
         }
-
-        @Override
-        public Duration convert(String text) {
-            Duration duration = parse(text);
-            if (duration == null || duration.compareTo(min) < 0 || duration.compareTo(max) > 0) {
-                throw invalid(text, expected);
-            }
-            return duration;
-        }
-
-        private static @Nullable Duration parse(String text) {
-            Matcher matcher = DURATION.matcher(text);
-            if (!matcher.matches()) {
-                return null;
-            }
-            long number = Long.parseLong(matcher.group(1));
-            return switch (matcher.group(2)) {
-                case "ms" -> Duration.ofMillis(number);
-                case "s" -> Duration.ofSeconds(number);
-                case "h" -> Duration.ofHours(number);
-                default -> Duration.ofMinutes(number);
-            };
-        }
+        String units = hasDays ? "ms, s, m, h, d; for example 10s" : "ms, s, m, h; for example 5s";
+        throw invalid(
+                text,
+                "%sa duration between %s and %s (units: %s)".formatted(zero, min, max, units));
     }
 
-    /** Parses a size such as {@code 256MiB} into bytes. */
-    public abstract static class Size implements ITypeConverter<Long> {
-        private static final Pattern SIZE = Pattern.compile("([0-9]{1,10})([KMG])iB");
-
-        private final long min;
-        private final long max;
-        private final String expected;
-
-        /**
-         * @param range the two bounds as error messages show them, joined by "and"
-         */
-        protected Size(long min, long max, String range) {
-            this.min = min;
-            this.max = max;
-            this.expected =
-                    "a size between " + range + " (units: KiB, MiB, GiB; for example 256MiB)";
+    /** Returns a negative duration if the syntax is invalid. */
+    private static Duration durationOf(String text) {
+        Matcher matcher = DURATION.matcher(text);
+        if (!matcher.matches()) {
+            return Duration.ofMillis(-1);
         }
-
-        @Override
-        public Long convert(String text) {
-            return convert(text, expected);
-        }
-
-        final Long convert(String text, String expected) {
-            Matcher matcher = SIZE.matcher(text);
-            if (matcher.matches()) {
-                int shift =
-                        switch (matcher.group(2)) {
-                            case "K" -> 10;
-                            case "M" -> 20;
-                            default -> 30;
-                        };
-                long bytes = Long.parseLong(matcher.group(1)) << shift; // negative on overflow
-                if (bytes >= min && bytes <= max) {
-                    return bytes;
-                }
-            }
-            throw invalid(text, expected);
-        }
-
-        final String expected() {
-            return expected;
-        }
+        long number = Long.parseLong(matcher.group(1));
+        return switch (matcher.group(2)) {
+            case "ms" -> Duration.ofMillis(number);
+            case "s" -> Duration.ofSeconds(number);
+            case "m" -> Duration.ofMinutes(number);
+            case "h" -> Duration.ofHours(number);
+            default -> Duration.ofDays(number);
+        };
     }
 
-    /** Parses the maximum size of a region. */
-    public static final class RegionSize extends Size {
-        RegionSize() {
-            super(
-                    PdOptions.MIN_REGION_MAX_SIZE,
-                    PdOptions.MAX_REGION_MAX_SIZE,
-                    "64KiB and 1024GiB");
+    /** Parses a size such as {@code 256MiB}. {@code zero} is empty unless a bare 0 is valid. */
+    private static long size(String text, String min, String max, String zero) {
+        if (text.equals("0") && !zero.isEmpty()) {
+            return 0;
         }
+        long bytes = bytesOf(text);
+        if (bytes >= bytesOf(min) && bytes <= bytesOf(max)) {
+            return bytes;
+        }
+        throw invalid(
+                text,
+                "%sa size between %s and %s (units: KiB, MiB, GiB; for example 256MiB)"
+                        .formatted(zero, min, max));
     }
 
-    /** Parses the delay between a split and a merge. */
-    public static final class MergeDelay extends Durations {
-        MergeDelay() {
-            super(PdOptions.MIN_MERGE_DELAY, PdOptions.MAX_MERGE_DELAY, "1s and 1440m");
+    /** Returns a negative number if the syntax is invalid or the size overflows. */
+    private static long bytesOf(String text) {
+        Matcher matcher = SIZE.matcher(text);
+        if (!matcher.matches()) {
+            return -1;
         }
-    }
-
-    /** Parses the size of a write buffer. */
-    public static final class BufferSize extends Size {
-        BufferSize() {
-            super(64L << 10, 4L << 30, "64KiB and 4GiB");
-        }
-    }
-
-    /** Parses the size of a cache. */
-    public static class CacheSize extends Size {
-        CacheSize() {
-            super(1L << 20, 1L << 40, "1MiB and 1024GiB");
-        }
-    }
-
-    /** Parses the size of a cache that 0 disables. */
-    public static final class CacheSizeOrNone extends CacheSize {
-        @Override
-        public Long convert(String text) {
-            return text.equals("0") ? Long.valueOf(0) : convert(text, "0 or " + expected());
-        }
+        int shift = 10 * ("KMG".indexOf(matcher.group(2)) + 1);
+        return Long.parseLong(matcher.group(1)) << shift;
     }
 
     /**
      * Parses a path. Rejects the empty string, which Java would resolve to the working directory.
      */
-    public static final class FilePath implements ITypeConverter<Path> {
-        @Override
-        public Path convert(String text) {
-            if (text.isEmpty()) {
-                throw invalid(text, "a file or directory path");
-            }
-            if (Encoding.hasReplacementCharacter(text)) {
-                throw invalid(text, "a valid UTF-8 path");
-            }
-            return Path.of(text);
+    public static Path path(String text) {
+        if (text.isEmpty()) {
+            throw invalid(text, "a file or directory path");
         }
-    }
-
-    /** Parses a listen address. */
-    public static class Address implements ITypeConverter<HostAndPort> {
-        @Override
-        public HostAndPort convert(String text) {
-            try {
-                return HostAndPort.parse(text);
-            } catch (IllegalArgumentException e) {
-                throw new TypeConversionException(e.getMessage());
-            }
+        if (Encoding.hasReplacementCharacter(text)) {
+            throw invalid(text, "a valid UTF-8 path");
         }
+        return Path.of(text);
     }
 
     /** Parses an address that is advertised to the cluster, and so must not be a wildcard. */
-    public static final class AdvertisedAddress extends Address {
+    public static final class AdvertisedAddress implements ITypeConverter<HostAndPort> {
         @Override
         public HostAndPort convert(String text) {
-            HostAndPort address = super.convert(text);
+            HostAndPort address = parse(text, HostAndPort::parse);
             if (address.isWildcard()) {
                 throw invalid(
                         text,
@@ -235,18 +222,17 @@ public final class Converters {
     /**
      * Parses an enum constant from its kebab-case name, and lists the names for shell completion.
      */
-    public abstract static class Choice<E extends Enum<E>>
-            implements ITypeConverter<E>, Iterable<String> {
+    public static class Choice<E extends Enum<?>> implements ITypeConverter<E>, Iterable<String> {
         private final List<E> constants;
 
-        protected Choice(E[] constants) {
+        public Choice(E[] constants) {
             this.constants = List.of(constants);
         }
 
         @Override
         public E convert(String text) {
             for (E constant : constants) {
-                if (name(constant).equals(text)) {
+                if (Output.nameOf(constant).equals(text)) {
                     return constant;
                 }
             }
@@ -255,12 +241,7 @@ public final class Converters {
 
         @Override
         public Iterator<String> iterator() {
-            return constants.stream().map(Choice::name).iterator();
-        }
-
-        /** Returns the constant's name on the command line. */
-        public static String name(Enum<?> constant) {
-            return constant.name().toLowerCase(Locale.ROOT).replace('_', '-');
+            return constants.stream().map(Output::nameOf).iterator();
         }
     }
 
@@ -271,7 +252,7 @@ public final class Converters {
     }
 
     /** Parses an output format. */
-    public static final class OutputFormats extends Choice<OutputFormat> {
+    static final class OutputFormats extends Choice<OutputFormat> {
         OutputFormats() {
             super(OutputFormat.values());
         }

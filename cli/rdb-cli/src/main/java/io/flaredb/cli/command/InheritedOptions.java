@@ -1,8 +1,8 @@
 package io.flaredb.cli.command;
 
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 
 /**
  * Resolves options that may appear before or after a subcommand's name. The occurrence closest to
@@ -14,33 +14,12 @@ import picocli.CommandLine.Model.CommandSpec;
 final class InheritedOptions {
     private InheritedOptions() {}
 
-    /**
-     * Returns the option's value from the command or its closest ancestor that has one, or null.
-     *
-     * @param mixin the class that declares the option
-     * @param option returns the option's value, or null if it is not set
-     */
-    static <M, T> @Nullable T find(
-            CommandSpec command, Class<M> mixin, Function<M, @Nullable T> option) {
+    /** Returns an option's value from the command or its closest ancestor that has one, or null. */
+    static <T> @Nullable T find(CommandSpec command, String name, Class<T> type) {
         for (CommandSpec level = command; level != null; level = level.parent()) {
-            T value = findIn(level, mixin, option);
-            if (value != null) {
-                return value;
-            }
-        }
-        return null;
-    }
-
-    /** Searches the mixins of a command, and their mixins. */
-    private static <M, T> @Nullable T findIn(
-            CommandSpec spec, Class<M> mixin, Function<M, @Nullable T> option) {
-        for (CommandSpec mixedIn : spec.mixins().values()) {
-            T value =
-                    mixin.isInstance(mixedIn.userObject())
-                            ? option.apply(mixin.cast(mixedIn.userObject()))
-                            : findIn(mixedIn, mixin, option);
-            if (value != null) {
-                return value;
+            OptionSpec option = level.findOption(name);
+            if (option != null && option.getValue() != null) {
+                return type.cast(option.getValue());
             }
         }
         return null;

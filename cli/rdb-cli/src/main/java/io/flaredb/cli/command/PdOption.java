@@ -1,6 +1,7 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdLocator;
 import java.util.List;
@@ -9,7 +10,6 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /**
@@ -42,12 +42,17 @@ public final class PdOption {
     /**
      * Returns the addresses from the option, the environment or the default, in that order.
      *
-     * @throws ParameterException if an address is invalid
+     * @throws UsageException if an address is invalid
      */
     public List<HostAndPort> endpoints() {
-        List<HostAndPort> given = InheritedOptions.find(mixee, PdOption.class, PdOption::given);
-        if (given != null) {
-            return given;
+        for (CommandSpec level = mixee; level != null; level = level.parent()) {
+            for (CommandSpec mixin : level.mixins().values()) {
+                List<HostAndPort> given =
+                        mixin.userObject() instanceof PdOption option ? option.given() : null;
+                if (given != null) {
+                    return given;
+                }
+            }
         }
         Map<String, String> environment = CliEnvironment.of(mixee).variables();
         for (String variable : VARIABLES) {
@@ -66,8 +71,7 @@ public final class PdOption {
 
     private @Nullable List<HostAndPort> given() {
         if (endpoints != null && alias != null) {
-            throw new ParameterException(
-                    mixee.commandLine(), "--pd is an alias of --endpoints; give only one of them");
+            throw new UsageException("--pd is an alias of --endpoints; give only one of them");
         }
         if (endpoints != null) {
             return parse("--endpoints", endpoints);
@@ -75,12 +79,12 @@ public final class PdOption {
         return alias == null ? null : parse("--pd", alias);
     }
 
-    private List<HostAndPort> parse(String source, String text) {
+    /** Parses a list of addresses. The source is the option or variable, for the error message. */
+    public static List<HostAndPort> parse(String source, String text) {
         try {
             return PdLocator.split(text).stream().map(HostAndPort::parseReachable).toList();
         } catch (IllegalArgumentException e) {
-            throw new ParameterException(
-                    mixee.commandLine(), "invalid value for " + source + ": " + e.getMessage(), e);
+            throw new UsageException("invalid value for " + source + ": " + e.getMessage(), e);
         }
     }
 }

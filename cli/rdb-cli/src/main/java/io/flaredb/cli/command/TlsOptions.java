@@ -1,14 +1,13 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDbOptions;
 import java.nio.file.Path;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 
 /**
  * The TLS options of client commands. Servers have options with the same names, and {@link #find}
@@ -46,7 +45,7 @@ public final class TlsOptions {
     /**
      * Returns the client's settings with the TLS files of a command.
      *
-     * @throws ParameterException if the options are incomplete
+     * @throws UsageException if the options are incomplete
      * @throws io.flaredb.client.InvalidRequestException if a file is unusable
      */
     static FlareDbOptions apply(CommandSpec command, FlareDbOptions options) {
@@ -67,7 +66,7 @@ public final class TlsOptions {
      * value, or the environment. Returns null if there is none.
      */
     public static @Nullable Path find(CommandSpec command, String name) {
-        Path given = findOnCommandLine(command, name);
+        Path given = InheritedOptions.find(command, name, Path.class);
         if (given != null) {
             return given;
         }
@@ -76,21 +75,10 @@ public final class TlsOptions {
         return value.isEmpty() ? null : Path.of(value);
     }
 
-    static @Nullable Path findOnCommandLine(CommandSpec command, String name) {
-        for (CommandSpec level = command; level != null; level = level.parent()) {
-            OptionSpec option = level.findOption(name);
-            if (option != null && option.getValue() instanceof Path path) {
-                return path;
-            }
-        }
-        return null;
-    }
-
     /** Returns the error for a purpose that needs all three options, of which one is missing. */
-    public static ParameterException incomplete(CommandSpec command, String purpose) {
+    public static UsageException incomplete(CommandSpec command, String purpose) {
         String missing = find(command, CA) == null ? CA : find(command, CERT) == null ? CERT : KEY;
-        return new ParameterException(
-                command.commandLine(),
+        return new UsageException(
                 "%s is missing; %s requires %s, %s and %s"
                         .formatted(missing, purpose, CA, CERT, KEY));
     }

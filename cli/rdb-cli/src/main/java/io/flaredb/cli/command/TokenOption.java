@@ -1,6 +1,7 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDbOptions;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Files;
@@ -10,7 +11,6 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 
 /**
  * Selects the token of a client command. No option takes the token itself, because other users can
@@ -28,32 +28,31 @@ final class TokenOption {
             description =
                     "File with a token that identifies the user; requires --tls-ca. Default:"
                             + " $FLAREDB_TOKEN_FILE, or the token in $FLAREDB_TOKEN.")
+    @SuppressWarnings("UnusedVariable") // read by InheritedOptions
     private @Nullable Path file;
 
     /**
      * Returns the client's settings with the token of a command, if it has one. A certificate on
      * the command line overrides a token in the environment.
      *
-     * @throws ParameterException if there is a token but no TLS
+     * @throws UsageException if there is a token but no TLS
      * @throws io.flaredb.client.InvalidRequestException if the token is unusable
      */
     static FlareDbOptions apply(CommandSpec command, FlareDbOptions options) {
-        Path given = InheritedOptions.find(command, TokenOption.class, option -> option.file);
+        Path given = InheritedOptions.find(command, OPTION, Path.class);
         if (given != null) {
-            return withFile(requireTls(command, OPTION, options), given);
+            return withFile(requireTls(OPTION, options), given);
         }
-        if (TlsOptions.findOnCommandLine(command, TlsOptions.CERT) != null) {
+        if (InheritedOptions.find(command, TlsOptions.CERT, Path.class) != null) {
             return options;
         }
         Map<String, String> variables = CliEnvironment.of(command).variables();
         String path = variables.getOrDefault(FILE_VARIABLE, "");
         if (!path.isEmpty()) {
-            return withFile(requireTls(command, FILE_VARIABLE, options), Path.of(path));
+            return withFile(requireTls(FILE_VARIABLE, options), Path.of(path));
         }
         String token = variables.getOrDefault(TOKEN_VARIABLE, "");
-        return token.isEmpty()
-                ? options
-                : requireTls(command, TOKEN_VARIABLE, options).withToken(token);
+        return token.isEmpty() ? options : requireTls(TOKEN_VARIABLE, options).withToken(token);
     }
 
     /** A pipe, such as that of a shell's process substitution, can be read only once. */
@@ -64,11 +63,9 @@ final class TokenOption {
                 : options.withToken(Objects.requireNonNull(reloading.token()).get());
     }
 
-    private static FlareDbOptions requireTls(
-            CommandSpec command, String source, FlareDbOptions options) {
+    private static FlareDbOptions requireTls(String source, FlareDbOptions options) {
         if (options.credentials() instanceof InsecureChannelCredentials) {
-            throw new ParameterException(
-                    command.commandLine(),
+            throw new UsageException(
                     "%s requires %s, because a token is never sent without TLS"
                             .formatted(source, TlsOptions.CA));
         }

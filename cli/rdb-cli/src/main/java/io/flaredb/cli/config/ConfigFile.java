@@ -1,15 +1,14 @@
 package io.flaredb.cli.config;
 
 import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -82,14 +81,10 @@ final class ConfigFile {
         } catch (CharacterCodingException e) {
             throw invalid("the file is not valid UTF-8");
         } catch (IOException e) {
-            String reason =
-                    switch (e) {
-                        case NoSuchFileException unused -> "no such file";
-                        case AccessDeniedException unused -> "permission denied";
-                        default -> e.getMessage();
-                    };
+
             throw new CommandException(
-                    ExitCode.USAGE, "cannot read the configuration file " + path + ": " + reason);
+                    ExitCode.USAGE,
+                    "cannot read the configuration file " + path + ": " + Diagnostics.reason(e));
         }
     }
 

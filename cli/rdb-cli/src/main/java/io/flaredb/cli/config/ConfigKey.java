@@ -2,7 +2,6 @@ package io.flaredb.cli.config;
 
 import io.flaredb.cli.command.Converters;
 import java.lang.reflect.AnnotatedElement;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -77,9 +76,7 @@ public record ConfigKey(OptionSpec option) {
         // The copy is bound to the same field as the original.
         CommandSpec parser = CommandSpec.create().addOption(option.toBuilder().build());
         try {
-            new CommandLine(parser)
-                    .registerConverter(Path.class, new Converters.FilePath())
-                    .parseArgs(flag() + '=' + text);
+            Converters.install(new CommandLine(parser)).parseArgs(flag() + '=' + text);
         } catch (ParameterException e) {
             throw new IllegalArgumentException(
                     String.valueOf(e.getMessage()).replaceFirst("^Invalid value for .*?: ", ""), e);

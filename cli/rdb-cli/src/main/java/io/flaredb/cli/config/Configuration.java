@@ -3,6 +3,7 @@ package io.flaredb.cli.config;
 import io.flaredb.cli.config.Setting.Layer;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -17,7 +18,6 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 
 /**
@@ -214,13 +214,12 @@ public final class Configuration {
     /**
      * Checks that every {@link RequiredSetting} is set.
      *
-     * @throws ParameterException if one is not
+     * @throws UsageException if one is not
      */
     public void checkRequired() {
         for (ConfigKey key : keys()) {
             if (key.isRequired() && !given.containsKey(key.name())) {
-                throw new ParameterException(
-                        command.commandLine(),
+                throw new UsageException(
                         "missing required option: '%s=%s'; give the flag, set %s, or add %s to the configuration file"
                                 .formatted(
                                         key.flag(),

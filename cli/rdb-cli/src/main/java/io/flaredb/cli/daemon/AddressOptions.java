@@ -1,23 +1,18 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** The options that set a server's listen address and advertised address. */
 public final class AddressOptions {
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
 
     @Option(
             names = "--listen-addr",
             paramLabel = "HOST:PORT",
-            converter = Converters.Address.class,
             description =
                     "Address to listen on; port 0 selects a free port. 0.0.0.0 and [::] listen on"
                             + " all interfaces, and require --advertise-addr. Default:"
@@ -49,12 +44,12 @@ public final class AddressOptions {
      * Returns the addresses.
      *
      * @param defaultAddress applies if none of the options is given
-     * @throws ParameterException if the options contradict each other or are incomplete
+     * @throws UsageException if the options contradict each other or are incomplete
      */
     public ServerAddress address(String defaultAddress) {
         if (both != null) {
             if (listen != null || advertised != null) {
-                throw usage(
+                throw new UsageException(
                         "--addr sets both addresses; use either --addr, or --listen-addr and"
                                 + " --advertise-addr");
             }
@@ -62,7 +57,7 @@ public final class AddressOptions {
         }
         if (listen == null) {
             if (advertised != null) {
-                throw usage(
+                throw new UsageException(
                         "--advertise-addr requires --listen-addr, for example 0.0.0.0:"
                                 + advertised.port());
             }
@@ -72,7 +67,7 @@ public final class AddressOptions {
             return new ServerAddress(listen, advertised);
         }
         if (listen.isWildcard()) {
-            throw usage(
+            throw new UsageException(
                     "--listen-addr "
                             + listen
                             + " is a wildcard address; add --advertise-addr with the address at"
@@ -86,9 +81,5 @@ public final class AddressOptions {
         return address.advertised().equals(address.listen())
                 ? address.advertised().toString()
                 : address.advertised() + " listen " + address.listen();
-    }
-
-    private ParameterException usage(String message) {
-        return new ParameterException(mixee.commandLine(), message);
     }
 }

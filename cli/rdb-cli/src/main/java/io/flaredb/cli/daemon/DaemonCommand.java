@@ -1,16 +1,17 @@
 package io.flaredb.cli.daemon;
 
 import com.google.common.collect.Streams;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.AtMost;
+import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.logging.LogOptions;
 import io.flaredb.cli.logging.ServerLog;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.cli.tls.SecurityOptions;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.node.DescriptorBudget;
 import io.flaredb.node.monitor.MonitoringServer;
@@ -19,7 +20,6 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.connection.ConnectionLimits;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,7 +33,6 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** Base class for commands that run servers until they are stopped. */
@@ -47,12 +46,6 @@ import picocli.CommandLine.Spec;
                         + " code is 0.")
 public abstract class DaemonCommand implements Callable<Integer> {
     private static final Logger LOG = LoggerFactory.getLogger(DaemonCommand.class);
-
-    static final class MaxConnections extends Converters.Count {
-        MaxConnections() {
-            super(1_000_000);
-        }
-    }
 
     @Spec protected CommandSpec spec;
 
@@ -71,11 +64,11 @@ public abstract class DaemonCommand implements Callable<Integer> {
     @SuppressWarnings("UnusedVariable") // read by Configuration
     private @Nullable Path configFile;
 
+    @AtMost(1_000_000)
     @Option(
             names = "--max-connections",
             paramLabel = "N",
             order = 98,
-            converter = MaxConnections.class,
             description =
                     "Maximum number of client connections per server, from 1 to 1000000. Connections"
                             + " from stores do not count. Default: derived from the file descriptor"
@@ -106,7 +99,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
                 logOptions.start(environment.log(), spec.findOption("--data-dir").getValue())) {
             try {
                 logStart(configuration);
-                return run(environment, new Daemon(log)).number();
+                return run(environment, configuration, new Daemon(log)).number();
             } catch (RuntimeException | Error e) {
                 log.beforeErrorMessage(e);
                 throw e;
@@ -125,12 +118,12 @@ public abstract class DaemonCommand implements Callable<Integer> {
         LOG.info("configuration: {}", configuration.summary());
     }
 
-    private ExitCode run(CliEnvironment environment, Daemon daemon) {
+    private ExitCode run(CliEnvironment environment, Configuration configuration, Daemon daemon) {
         if (child) {
             ParentProcessMonitor.start(environment.in());
         }
         try {
-            return serve(environment, daemon);
+            return daemon.run(environment, () -> start(configuration, daemon));
         } finally {
             if (monitoring != null) {
                 monitoring.close();
@@ -153,7 +146,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /**
      * Runs the startup checks that open no port and change no file. Call {@link #configure} first.
      *
-     * @throws ParameterException if options are missing or contradict each other
+     * @throws UsageException if options are missing or contradict each other
      * @throws CommandException if a file or directory is unusable
      */
     public final void check(Configuration configuration) {
@@ -163,9 +156,8 @@ public abstract class DaemonCommand implements Callable<Integer> {
             checkOptions();
             checkSecurity(addresses);
             logOptions.check();
-        } catch (ParameterException e) {
-            throw new ParameterException(
-                    spec.commandLine(), configuration.explain(String.valueOf(e.getMessage())), e);
+        } catch (UsageException e) {
+            throw new UsageException(configuration.explain(String.valueOf(e.getMessage())), e);
         } catch (CommandException e) {
             throw new CommandException(
                     e.exitCode(), configuration.explain(String.valueOf(e.getMessage())));
@@ -202,22 +194,10 @@ public abstract class DaemonCommand implements Callable<Integer> {
     private void rejectClientOptions() {
         for (OptionSpec option : spec.parent().commandLine().getParseResult().matchedOptions()) {
             if (spec.findOption(option.longestName()) == null) {
-                throw new ParameterException(
-                        spec.commandLine(),
+                throw new UsageException(
                         "'" + option.longestName() + "' is not an option of " + spec.name());
             }
         }
-    }
-
-    /** Returns these options as arguments for a child process. */
-    protected final List<String> arguments() {
-        List<String> arguments = new ArrayList<>(logOptions.arguments());
-        if (maxConnections != null) {
-            arguments.add("--max-connections=" + maxConnections);
-        }
-        arguments.addAll(security.arguments());
-        arguments.addAll(http.consoleArguments());
-        return arguments;
     }
 
     /**
@@ -287,19 +267,11 @@ public abstract class DaemonCommand implements Callable<Integer> {
                 .formatted(spec.name(), fields, httpAddress, dataDir);
     }
 
-    /** Parses the value of {@code --join}. */
-    protected final List<HostAndPort> parseJoinList(String join) {
-        try {
-            return PdLocator.split(join).stream()
-                    .map(HostAndPort::parseReachable)
-                    .distinct()
-                    .toList();
-        } catch (IllegalArgumentException e) {
-            throw new ParameterException(
-                    spec.commandLine(), "invalid value for --join: " + e.getMessage(), e);
-        }
-    }
+    /** Starts the servers; see {@link Daemon#run}. */
+    protected abstract Daemon.Servers start(Configuration configuration, Daemon daemon);
 
-    /** Starts the servers and runs them in the daemon. */
-    protected abstract ExitCode serve(CliEnvironment environment, Daemon daemon);
+    /** Parses the value of {@code --join}. */
+    protected static List<HostAndPort> parseJoinList(String join) {
+        return PdOption.parse("--join", join).stream().distinct().toList();
+    }
 }

@@ -5,6 +5,7 @@ import com.google.common.collect.Sets;
 import io.flaredb.cli.daemon.EtcdValues.ClientUrl;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.cli.tls.SecurityOptions;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.EtcdServerOptions;
@@ -30,7 +31,6 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** The options that serve etcd key spaces. Each has one value per key space. Not thread-safe. */
@@ -131,7 +131,7 @@ public final class EtcdOptions {
         }
     }
 
-    /** Throws a {@link ParameterException} if an option is invalid. Reads no files. */
+    /** Throws a {@link UsageException} if an option is invalid. Reads no files. */
     public void check() {
         // Without a key space, this still rejects the other options.
         for (String name : Sets.union(parse().keySet(), Set.of(EtcdServer.DEFAULT_NAME))) {
@@ -169,9 +169,8 @@ public final class EtcdOptions {
         return parsed;
     }
 
-    private ParameterException invalid(String option, IllegalArgumentException cause) {
-        return new ParameterException(
-                mixee.commandLine(), option + ": " + cause.getMessage(), cause);
+    private static UsageException invalid(String option, IllegalArgumentException cause) {
+        return new UsageException(option + ": " + cause.getMessage(), cause);
     }
 
     /** Parses an option whose key spaces must have an address. */
@@ -180,8 +179,7 @@ public final class EtcdOptions {
         Map<String, T> values = parse(option, list, converter);
         for (String name : values.keySet()) {
             if (!parse().containsKey(name)) {
-                throw new ParameterException(
-                        mixee.commandLine(),
+                throw new UsageException(
                         "%s is set for the key space \"%s\", but %s has only %s; use NAME=VALUE"
                                 .formatted(option, name, OPTION, parse().keySet()));
             }
@@ -208,8 +206,7 @@ public final class EtcdOptions {
                 continue;
             }
             if (ca == null || certificate == null || key == null) {
-                throw new ParameterException(
-                        mixee.commandLine(),
+                throw new UsageException(
                         "key space \"%s\" needs all of %s, %s and %s, or none"
                                 .formatted(name, CA, CERT, KEY));
             }

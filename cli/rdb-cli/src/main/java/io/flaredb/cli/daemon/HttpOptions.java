@@ -3,6 +3,7 @@ package io.flaredb.cli.daemon;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.monitor.MonitoringServer;
 import io.flaredb.rpc.CannotListenException;
@@ -15,11 +16,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
-import picocli.CommandLine.TypeConversionException;
 
 /** The options for the HTTP port of every server command. */
 public final class HttpOptions {
@@ -30,9 +27,6 @@ public final class HttpOptions {
     private static final int DEFAULT_PORT_ATTEMPTS = 100;
     private static final int MAX_PORT = 65_535;
     private static final String OFFSET_OPTION = "--default-http-port-offset";
-
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
 
     @Option(
             names = "--http-addr",
@@ -104,7 +98,7 @@ public final class HttpOptions {
      * Returns the argument for one of several child processes, which use consecutive ports.
      *
      * @param index starts at 0
-     * @throws ParameterException if the port would exceed the highest port
+     * @throws UsageException if the port would exceed the highest port
      */
     public String argument(int index) {
         HostAndPort first = address();
@@ -115,19 +109,11 @@ public final class HttpOptions {
             return "--http-addr=" + given;
         }
         if (first.port() + index > MAX_PORT) {
-            throw new ParameterException(
-                    mixee.commandLine(),
+            throw new UsageException(
                     "--http-addr %s leaves no port for node %d; the highest port is %d"
                             .formatted(first, index + 1, MAX_PORT));
         }
         return "--http-addr=" + first.withPort(first.port() + index);
-    }
-
-    /** Returns the console's options as arguments for a child process. */
-    List<String> consoleArguments() {
-        return noConsole
-                ? List.of("--no-console")
-                : consoleHosts.stream().map(host -> "--console-hosts=" + host).toList();
     }
 
     /**
@@ -147,18 +133,14 @@ public final class HttpOptions {
     static final class ConsoleHost implements ITypeConverter<String> {
         @Override
         public String convert(String text) {
-            try {
-                return new HostAndPort(text, 0).host();
-            } catch (IllegalArgumentException e) {
-                throw new TypeConversionException(e.getMessage());
-            }
+            return Converters.parse(text, host -> new HostAndPort(host, 0)).host();
         }
     }
 
     static final class AddressOrOff implements ITypeConverter<String> {
         @Override
         public String convert(String text) {
-            return text.equals(OFF) ? OFF : new Converters.Address().convert(text).toString();
+            return text.equals(OFF) ? OFF : Converters.parse(text, HostAndPort::parse).toString();
         }
     }
 }

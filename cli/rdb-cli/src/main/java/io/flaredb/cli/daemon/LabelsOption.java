@@ -1,5 +1,6 @@
 package io.flaredb.cli.daemon;
 
+import io.flaredb.cli.command.Converters;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.server.StoreOptions;
 import java.util.HashMap;
@@ -41,11 +42,7 @@ public final class LabelsOption {
                             "'" + text + "' has the key " + keyAndValue[0] + " twice");
                 }
             }
-            try {
-                return new Labels(StoreLabels.copyOf(labels));
-            } catch (IllegalArgumentException e) {
-                throw new TypeConversionException(e.getMessage());
-            }
+            return new Labels(Converters.parse(labels, StoreLabels::copyOf));
         }
     }
 }

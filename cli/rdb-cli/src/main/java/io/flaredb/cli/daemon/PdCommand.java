@@ -2,9 +2,8 @@ package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.admin.PdMemberCommand;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
-import io.flaredb.cli.output.CliEnvironment;
-import io.flaredb.cli.output.ExitCode;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DescriptorBudget;
 import io.flaredb.pd.PdOptions;
@@ -60,25 +59,19 @@ public final class PdCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
-        ServerAddress address = addressOptions.address(PdOption.DEFAULT);
-        List<HostAndPort> joinList = joinList();
-        return daemon.run(environment, () -> start(address, dataDir, joinList, daemon));
-    }
-
-    @Override
     protected List<ServerAddress> addresses() {
         return List.of(addressOptions.address(PdOption.DEFAULT));
     }
 
-    private Daemon.Servers start(
-            ServerAddress address, Path directory, List<HostAndPort> joinList, Daemon daemon) {
+    @Override
+    protected Daemon.Servers start(Configuration configuration, Daemon daemon) {
+        ServerAddress address = addresses().getFirst();
         warnIfHostNameIsLoopback(address.listen());
         PlacementDriverServer pd =
                 PlacementDriverServer.start(
                         address,
-                        directory,
-                        joinList,
+                        dataDir,
+                        joinList(),
                         scheduling
                                 .applyTo(PdOptions.defaults())
                                 .withEnvironment(monitoredEnvironment(DescriptorBudget.Servers.PD)),
@@ -89,7 +82,7 @@ public final class PdCommand extends DaemonCommand {
                                 ? " waiting for 'flaredb pd member add " + pd.address() + "'"
                                 : " cluster " + Long.toUnsignedString(pd.clusterId())),
                 List.of(pd.addresses().advertised(), pd.addresses().local()),
-                directory,
+                dataDir,
                 pd::close);
     }
 

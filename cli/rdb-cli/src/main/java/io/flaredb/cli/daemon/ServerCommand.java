@@ -1,10 +1,9 @@
 package io.flaredb.cli.daemon;
 
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
-import io.flaredb.cli.output.CliEnvironment;
-import io.flaredb.cli.output.ExitCode;
 import io.flaredb.node.DescriptorBudget;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
@@ -40,11 +39,11 @@ public final class ServerCommand extends DaemonCommand {
     @Mixin private StorageFlags storageFlags;
     @Mixin private WatchFlags watchFlags;
 
+    @AtMost(7)
     @Option(
             names = "--initial-replicas",
             paramLabel = "N",
             defaultValue = "1",
-            converter = InitialReplicas.class,
             description =
                     "Number of replicas per region in a new cluster, from 1 to 7. The cluster"
                             + " bootstraps once this many stores have registered. Use the same value on"
@@ -58,7 +57,6 @@ public final class ServerCommand extends DaemonCommand {
             names = "--join-timeout",
             paramLabel = "DURATION",
             defaultValue = "30s",
-            converter = Converters.Durations.class,
             description =
                     "How long to wait for the PD at startup, from 1ms to 1440m. Default: 30s.")
     private Duration joinTimeout;
@@ -72,17 +70,12 @@ public final class ServerCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
-        ServerAddress address = addressOptions.address(DEFAULT_ADDRESS);
-        return daemon.run(environment, () -> start(address, daemon));
-    }
-
-    @Override
     protected List<ServerAddress> addresses() {
         return List.of(addressOptions.address(DEFAULT_ADDRESS));
     }
 
-    private Daemon.Servers start(ServerAddress address, Daemon daemon) {
+    @Override
+    protected Daemon.Servers start(Configuration configuration, Daemon daemon) {
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
@@ -97,7 +90,11 @@ public final class ServerCommand extends DaemonCommand {
                                                 initialReplicas, initialRegions.splitKeys())));
         StoreServer server =
                 StoreServer.start(
-                        dataDir, address, pd.endpoints(), labels.applyTo(options), daemon::fail);
+                        dataDir,
+                        addresses().getFirst(),
+                        pd.endpoints(),
+                        labels.applyTo(options),
+                        daemon::fail);
         StoreIdentity identity = server.node().assignedIdentity();
         return started(
                 AddressOptions.describe(server.addresses())
@@ -110,11 +107,5 @@ public final class ServerCommand extends DaemonCommand {
                 pd.endpoints(),
                 dataDir,
                 server::close);
-    }
-
-    static final class InitialReplicas extends Converters.Count {
-        InitialReplicas() {
-            super(7);
-        }
     }
 }

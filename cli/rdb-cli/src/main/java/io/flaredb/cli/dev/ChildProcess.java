@@ -35,15 +35,23 @@ final class ChildProcess {
     /** A process killed by a signal exits with this value plus the signal number. */
     private static final int SIGNAL_BASE = 128;
 
-    private final String name;
+    /**
+     * The fields of the ready line.
+     *
+     * @param etcd the addresses of the etcd API, or null
+     * @param http the HTTP address, or "off"
+     */
+    record Ready(
+            String address, String storeId, String clusterId, @Nullable String etcd, String http) {}
 
-    private final Path dataDir;
+    final String name;
+    final Path dataDir;
     private final Process process;
     private final PrintStream err;
     private final Thread stderrReader;
 
     /** Completes with the ready line, or exceptionally if the process exits first. */
-    private final CompletableFuture<String> ready = new CompletableFuture<>();
+    private final CompletableFuture<Ready> ready = new CompletableFuture<>();
 
     /** The error message that the process printed before it became ready. */
     private volatile @Nullable String startupError;
@@ -85,8 +93,15 @@ final class ChildProcess {
     }
 
     private void onStdout(String line) {
-        if (READY.matcher(line).matches()) {
-            ready.complete(line);
+        Matcher fields = READY.matcher(line);
+        if (fields.matches()) {
+            ready.complete(
+                    new Ready(
+                            fields.group(1),
+                            fields.group(2),
+                            fields.group(3),
+                            fields.group(4),
+                            fields.group(5)));
         }
     }
 
@@ -141,7 +156,7 @@ final class ChildProcess {
     /**
      * Returns a future that completes with the ready line, or with the reason why startup failed.
      */
-    CompletableFuture<String> ready() {
+    CompletableFuture<Ready> ready() {
         return ready;
     }
 
@@ -150,52 +165,13 @@ final class ChildProcess {
         return process.onExit();
     }
 
-    /** Returns the advertised address as "host:port". Blocks until the process is ready. */
-    String address() {
-        return readyLine().group(1);
-    }
-
-    /** Returns the cluster ID. Blocks until the process is ready. */
-    String clusterId() {
-        return readyLine().group(3);
-    }
-
-    /** Returns the HTTP address, or "off". Blocks until the process is ready. */
-    String httpAddress() {
-        return readyLine().group(5);
-    }
-
-    /** Returns the addresses of the etcd API, or null. Blocks until the process is ready. */
-    @Nullable String etcdAddresses() {
-        return readyLine().group(4);
-    }
-
-    private Matcher readyLine() {
-        Matcher matcher = READY.matcher(ready.join());
-        if (!matcher.matches()) {
-            throw new IllegalStateException("not a ready line: " + ready.join());
-        }
-        return matcher;
-    }
-
     long pid() {
         return process.pid();
     }
 
-    /** Returns the name, store ID, address, process ID and data directory as a table row. */
-    List<String> row() {
-        return List.of(
-                name, readyLine().group(2), address(), Long.toString(pid()), dataDir.toString());
-    }
-
-    /** Suppresses the diagnostic that is printed when the process exits unexpectedly. */
-    void expectExit() {
-        stopping = true;
-    }
-
     /** Sends SIGTERM without waiting for the exit. */
     void requestStop() {
-        expectExit();
+        stopping = true; // the exit is no longer reported
         stopDeadlineNanos = System.nanoTime() + STOP_TIMEOUT.toNanos();
         process.toHandle().destroy(); // Process.destroy would close stderr too early
     }

@@ -3,6 +3,7 @@ package io.flaredb.cli.dev;
 import io.flaredb.cli.config.ConfigKey;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.daemon.ParentProcessMonitor;
+import io.flaredb.cli.dev.ChildProcess.Ready;
 import io.flaredb.cli.node.NodeCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
@@ -20,7 +21,9 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.function.Function;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 
 /**
@@ -97,10 +100,9 @@ final class DevCluster implements AutoCloseable {
         nodes.forEach(node -> steps.add(node.ready()));
         steps.add(CompletableFuture.runAsync(init, initThread));
         for (CompletableFuture<?> step : steps) {
-            step.whenComplete((unused2, failure) -> {
-                if (failure != null) {
-                    all.completeExceptionally(failure);
-                }
+            step.exceptionally(failure -> {
+                all.completeExceptionally(failure);
+                return null;
             });
         }
         CompletableFuture.allOf(steps.toArray(CompletableFuture[]::new))
@@ -120,13 +122,9 @@ final class DevCluster implements AutoCloseable {
                     ? failure
                     : new CompletionException(e.getCause());
         } catch (InterruptedException e) {
-            throw interrupted();
+            // The interrupt flag stays cleared, so that the caller can wait for the processes.
+            throw new CancellationException("interrupted while the processes were starting");
         }
-    }
-
-    /** The interrupt flag stays cleared, so that the caller can wait for the processes to stop. */
-    private static CancellationException interrupted() {
-        return new CancellationException("interrupted while the processes were starting");
     }
 
     /** Returns a future that completes when all processes have exited. */
@@ -135,29 +133,32 @@ final class DevCluster implements AutoCloseable {
                 nodes.stream().map(ChildProcess::exited).toArray(CompletableFuture[]::new));
     }
 
-    /** Returns the lines of a table of all processes. */
-    List<String> table() {
-        Table table = new Table("NODE", "STORE", "ADDRESS", "PID", "DATA");
-        nodes.forEach(node -> table.add(node.row()));
-        return table.lines();
+    /** Returns a table of all processes. */
+    Table<ChildProcess> table() {
+        return new Table<>(nodes)
+                .column("NODE", node -> node.name)
+                .column("STORE", node -> node.ready().join().storeId())
+                .column("ADDRESS", node -> node.ready().join().address())
+                .column("PID", ChildProcess::pid)
+                .column("DATA", node -> node.dataDir);
     }
 
     /** Returns the addresses and the cluster ID in the format of the ready line. */
     String readyLineFields() {
-        return "endpoints "
-                + nodes.stream().map(ChildProcess::address).collect(Collectors.joining(","))
-                + " cluster "
-                + nodes.getFirst().clusterId()
-                + (nodes.getFirst().etcdAddresses() == null
-                        ? ""
-                        : nodes.stream()
-                                .map(ChildProcess::etcdAddresses)
-                                .collect(Collectors.joining(",", " etcd ", "")));
+        Ready first = nodes.getFirst().ready().join();
+        String etcd = first.etcd() == null ? "" : " etcd " + joined(Ready::etcd);
+        return "endpoints " + joined(Ready::address) + " cluster " + first.clusterId() + etcd;
     }
 
     /** Returns the HTTP addresses of the nodes, separated by commas. */
     String httpAddresses() {
-        return nodes.stream().map(ChildProcess::httpAddress).collect(Collectors.joining(","));
+        return joined(Ready::http);
+    }
+
+    private String joined(Function<Ready, @Nullable String> field) {
+        return nodes.stream()
+                .map(node -> field.apply(node.ready().join()))
+                .collect(Collectors.joining(","));
     }
 
     /** Stops all processes and waits for them. */

@@ -1,7 +1,9 @@
 package io.flaredb.cli.dev;
 
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.Configuration;
+import io.flaredb.cli.config.Setting;
 import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
@@ -14,7 +16,7 @@ import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.node.InitClient;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.output.CliEnvironment;
-import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DescriptorBudget;
@@ -34,7 +36,6 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 
 /** Implements {@code flaredb dev}, which runs a complete cluster on one machine. */
 @Command(
@@ -43,13 +44,18 @@ import picocli.CommandLine.ParameterException;
 public final class DevCommand extends DaemonCommand {
     private static final String DEFAULT_DATA_DIR = "flaredb-data";
     static final int MAX_NODES = 7;
+
+    /** The settings that differ between the nodes, or that a node lacks. It receives all others. */
+    private static final String NOT_SHARED =
+            "nodes|initial-regions|data-dir|audit-log|addr|.*-addr|etcd-.*";
+
     private static final Duration INIT_TIMEOUT = Duration.ofMinutes(2);
 
+    @AtMost(MAX_NODES)
     @Option(
             names = "--nodes",
             paramLabel = "N",
             defaultValue = "1",
-            converter = Nodes.class,
             description =
                     "Number of nodes, from 1 to 7. With more than one, each runs as a separate process, on consecutive ports from 2379 by default, and each region has up to 3 replicas. Default: 1.")
     private int nodes;
@@ -67,7 +73,6 @@ public final class DevCommand extends DaemonCommand {
     @Option(
             names = "--pd-addr",
             paramLabel = "HOST:PORT",
-            converter = Converters.Address.class,
             description =
                     "Listen address of the first node, which clients connect to; port 0 selects a free port. Default: "
                             + PdOption.DEFAULT
@@ -96,16 +101,11 @@ public final class DevCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
+    protected Daemon.Servers start(Configuration configuration, Daemon daemon) {
         DevDirectory directory = new DevDirectory(dataDir);
-        if (nodes == 1) {
-            List<ServerAddress> addresses = addresses();
-            return daemon.run(environment, () -> startInThisProcess(addresses, directory, daemon));
-        }
-        List<ServerAddress> addresses = nodeAddresses();
-
-        return daemon.run(
-                environment, () -> startProcesses(environment, addresses, directory, daemon));
+        return nodes == 1
+                ? startInThisProcess(addresses(), directory, daemon)
+                : startProcesses(configuration, directory, daemon);
     }
 
     @Override
@@ -191,17 +191,16 @@ public final class DevCommand extends DaemonCommand {
                 addresses.add(pdAddress != null ? pdAddress(given) : given, nodes);
             }
         } catch (IllegalArgumentException e) {
-            throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+            throw new UsageException(e.getMessage(), e);
         }
         return addresses.all();
     }
 
     private Daemon.Servers startProcesses(
-            CliEnvironment environment,
-            List<ServerAddress> addresses,
-            DevDirectory directory,
-            Daemon daemon) {
-        List<String> arguments = nodeArguments(addresses);
+            Configuration configuration, DevDirectory directory, Daemon daemon) {
+        CliEnvironment environment = CliEnvironment.of(spec);
+        List<ServerAddress> addresses = nodeAddresses();
+        List<String> arguments = nodeArguments(configuration, addresses);
         List<String> httpArguments = IntStream.range(0, nodes).mapToObj(http::argument).toList();
         List<List<String>> etcdArguments =
                 IntStream.range(0, nodes).mapToObj(this::etcdArguments).toList();
@@ -231,7 +230,7 @@ public final class DevCommand extends DaemonCommand {
         }
         cluster.exited()
                 .thenRun(() -> daemon.fail(new IllegalStateException("all processes have exited")));
-        cluster.table().forEach(line -> environment.out().print(line + '\n'));
+        cluster.table().lines().forEach(line -> environment.out().print(line + '\n'));
         printConsoleUrl(cluster.httpAddresses().split(",")[0]);
         return new Daemon.Servers(
                 readyLine(cluster.readyLineFields(), cluster.httpAddresses(), dataDir),
@@ -243,7 +242,7 @@ public final class DevCommand extends DaemonCommand {
         try {
             return etcd.arguments(first -> DevAddresses.offset(first, node, nodes));
         } catch (IllegalArgumentException e) {
-            throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+            throw new UsageException(e.getMessage(), e);
         }
     }
 
@@ -270,24 +269,21 @@ public final class DevCommand extends DaemonCommand {
                 : FlareDbOptions.defaults().withCredentials(credentials);
     }
 
-    private List<String> nodeArguments(List<ServerAddress> addresses) {
-        List<String> arguments = new ArrayList<>(arguments());
+    private static List<String> nodeArguments(
+            Configuration configuration, List<ServerAddress> addresses) {
+        List<String> arguments = new ArrayList<>();
+        for (Setting setting : configuration.settings()) {
+            if (setting.layer() != Setting.Layer.DEFAULT
+                    && !setting.key().name().matches(NOT_SHARED)) {
+                arguments.add(setting.key().flag() + '=' + setting.value());
+            }
+        }
         arguments.add(
                 addresses.stream()
                         .map(address -> address.advertised().toString())
                         .collect(Collectors.joining(",", "--join=", "")));
         arguments.add("--replace"); // lets a user try the loss of a disk by deleting a directory
-        arguments.addAll(storageFlags.arguments());
-        arguments.addAll(watchFlags.arguments());
-        arguments.addAll(scheduling.arguments());
 
-        arguments.addAll(replication.arguments());
         return arguments;
-    }
-
-    static final class Nodes extends Converters.Count {
-        Nodes() {
-            super(MAX_NODES);
-        }
     }
 }

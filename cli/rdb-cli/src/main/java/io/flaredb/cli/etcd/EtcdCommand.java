@@ -3,22 +3,20 @@ package io.flaredb.cli.etcd;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.cli.command.BulkCommand;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.ProgressBar;
+import io.flaredb.cli.output.StageProgressBar;
 import io.flaredb.cli.output.Table;
-import io.flaredb.cli.output.Uint64;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.migration.EtcdImporter;
 import io.flaredb.etcd.migration.SnapshotFileSource;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb etcd}. */
 @Command(
@@ -27,16 +25,6 @@ import picocli.CommandLine.Spec;
         synopsisSubcommandLabel = "COMMAND",
         subcommands = EtcdCommand.Import.class)
 public final class EtcdCommand extends CommandGroup {
-    record ImportJson(
-            String keySpace,
-            Uint64 revision,
-            long keys,
-            long dataBytes,
-            long leases,
-            long endedLeases,
-            int users,
-            int roles,
-            boolean authEnabled) {}
 
     @Command(
             name = "import",
@@ -45,7 +33,7 @@ public final class EtcdCommand extends CommandGroup {
             footer =
                     "%nLater writes to the source are not copied. The key space rejects requests until the import finishes; repeat an interrupted one. The timeout applies to each request; its default is 30s.")
     static final class Import extends BulkCommand {
-        @Spec private CommandSpec spec;
+
         @Mixin private EtcdSourceOptions from;
 
         @Option(
@@ -67,34 +55,37 @@ public final class EtcdCommand extends CommandGroup {
             try {
                 namespace = EtcdServer.namespaceOf(keySpace);
             } catch (IllegalArgumentException e) {
-                throw new ParameterException(
-                        spec.commandLine(), "--key-space: " + e.getMessage(), e);
+                throw new UsageException("--key-space: " + e.getMessage(), e);
             }
             EtcdImporter.Summary summary;
             try (SnapshotFileSource source = from.open(options.timeout(defaultTimeout()));
-                    PassBars bars = new PassBars(options.environment())) {
-                summary = EtcdImporter.run(source, db, namespace, leaseOwner, bars);
+                    StageProgressBar bars = new StageProgressBar(options.environment())) {
+                EtcdImporter.Progress progress =
+                        (pass, keys, total) ->
+                                bars.update(describe(pass), ProgressBar::ofKeys, keys, total);
+                summary = EtcdImporter.run(source, db, namespace, leaseOwner, progress);
             }
-            print(summary, namespace, output);
-            return ExitCode.OK;
+            JsonFields json =
+                    new JsonFields()
+                            .add("key_space", namespace.name())
+                            .addUnsigned("revision", summary.revision())
+                            .add("keys", summary.keys())
+                            .add("data_bytes", summary.dataBytes())
+                            .add("leases", summary.leases())
+                            .add("ended_leases", summary.endedLeases())
+                            .add("users", summary.users())
+                            .add("roles", summary.roles())
+                            .add("auth_enabled", summary.isAuthEnabled());
+            return output.result(json, () -> print(summary, namespace, output));
+        }
+
+        private static String describe(EtcdImporter.Pass pass) {
+            return pass == EtcdImporter.Pass.COPY ? "copying the keys" : "verifying the copy";
         }
 
         private static void print(
                 EtcdImporter.Summary summary, Namespace namespace, Output output) {
-            if (output.isJson()) {
-                output.json(
-                        new ImportJson(
-                                namespace.name(),
-                                new Uint64(summary.revision()),
-                                summary.keys(),
-                                summary.dataBytes(),
-                                summary.leases(),
-                                summary.endedLeases(),
-                                summary.users(),
-                                summary.roles(),
-                                summary.isAuthEnabled()));
-                return;
-            }
+
             output.line(
                     "imported and verified revision %d into the %s: %d keys, %s, %d leases, %d users, %d roles; authentication is %s"
                             .formatted(
@@ -111,38 +102,6 @@ public final class EtcdCommand extends CommandGroup {
                         "leases that the source lacks, and whose keys expire now: "
                                 + summary.endedLeases());
             }
-        }
-    }
-
-    /** Draws one progress bar for each pass, if stderr is a terminal. */
-    private static final class PassBars implements EtcdImporter.Progress, AutoCloseable {
-        private final CliEnvironment environment;
-        private ProgressBar bar;
-        private EtcdImporter.Pass current = EtcdImporter.Pass.COPY;
-
-        PassBars(CliEnvironment environment) {
-            this.environment = environment;
-            this.bar = ProgressBar.ofKeys(environment);
-        }
-
-        @Override
-        public void onProgress(EtcdImporter.Pass pass, long keys, long totalKeys) {
-            if (pass != current) {
-                bar.close();
-                bar = ProgressBar.ofKeys(environment);
-                current = pass;
-            }
-            if (bar.isOnTerminal()) {
-                bar.update(
-                        keys,
-                        totalKeys,
-                        pass == EtcdImporter.Pass.COPY ? "copying the keys" : "verifying the copy");
-            }
-        }
-
-        @Override
-        public void close() {
-            bar.close();
         }
     }
 }

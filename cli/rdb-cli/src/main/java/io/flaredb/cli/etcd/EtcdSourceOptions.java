@@ -1,7 +1,7 @@
 package io.flaredb.cli.etcd;
 
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.etcd.migration.EtcdSource;
 import io.flaredb.etcd.migration.SnapshotFileSource;
 import io.flaredb.net.HostAndPort;
@@ -16,7 +16,6 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** The options that select the etcd or the snapshot file that is being imported. */
@@ -38,21 +37,18 @@ final class EtcdSourceOptions {
     @Option(
             names = "--from-ca",
             paramLabel = "FILE",
-            converter = Converters.FilePath.class,
             description = "Trust these CA certificates for the source. Default: those of the JVM.")
     private @Nullable Path ca;
 
     @Option(
             names = "--from-cert",
             paramLabel = "FILE",
-            converter = Converters.FilePath.class,
             description = "Client certificate for the source. Requires --from-ca and --from-key.")
     private @Nullable Path certificate;
 
     @Option(
             names = "--from-key",
             paramLabel = "FILE",
-            converter = Converters.FilePath.class,
             description = "Private key of that certificate.")
     private @Nullable Path key;
 
@@ -65,7 +61,7 @@ final class EtcdSourceOptions {
                             + " has the password.")
     private @Nullable String user;
 
-    /** Opens or downloads the snapshot. Invalid options cause a {@link ParameterException}. */
+    /** Opens or downloads the snapshot. Invalid options cause a {@link UsageException}. */
     SnapshotFileSource open(Duration timeout) {
         try {
             if (isFile()) {
@@ -84,7 +80,7 @@ final class EtcdSourceOptions {
                 return source.download();
             }
         } catch (IllegalArgumentException | TlsFileException e) {
-            throw new ParameterException(mixee.commandLine(), "--from: " + e.getMessage(), e);
+            throw new UsageException("--from: " + e.getMessage(), e);
         }
     }
 

@@ -69,11 +69,7 @@ public final class ExportCommand extends ClientCommand {
                 export(db, range, new CheckedStdout(options.environment().out()));
             } else {
                 exportToFile(db, range, Path.of(file));
-                if (output.isJson()) {
-                    output.json(Map.of("exported", exported));
-                } else {
-                    output.line("entries exported: " + exported);
-                }
+                output.result(Map.of("exported", exported), "entries exported: " + exported);
             }
         } catch (SnapshotLostException e) {
             throw new CommandException(

@@ -45,12 +45,7 @@ public final class ImportCommand extends BulkCommand {
                 file.equals("-")
                         ? importAll(db, options.environment().in(), ProgressBar.UNKNOWN_TOTAL)
                         : importFile(db);
-        if (output.isJson()) {
-            output.json(Map.of("imported", entries));
-        } else {
-            output.line("entries imported: " + entries);
-        }
-        return ExitCode.OK;
+        return output.result(Map.of("imported", entries), "entries imported: " + entries);
     }
 
     private long importFile(FlareDb db) {

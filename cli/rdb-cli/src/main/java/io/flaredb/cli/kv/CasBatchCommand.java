@@ -6,6 +6,7 @@ import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.Expiry;
@@ -15,10 +16,7 @@ import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
 /** Implements {@code flaredb cas batch}, an atomic compare-and-swap on several keys. */
@@ -38,8 +36,6 @@ import picocli.CommandLine.TypeConversionException;
 final class CasBatchCommand extends ClientCommand {
     private static final int PUT_ARITY = 3;
     private static final int PAIR_ARITY = 2;
-
-    @Spec private CommandSpec spec;
 
     @Option(
             names = "--put",
@@ -101,8 +97,7 @@ final class CasBatchCommand extends ClientCommand {
         List<CasOperation> operations = new ArrayList<>();
         Expiry expiry = expiryOptions.expiry();
         if (puts.isEmpty() && !(expiry instanceof Expiry.Keep)) {
-            throw new ParameterException(
-                    spec.commandLine(), "a TTL or lease option requires at least one --put");
+            throw new UsageException("a TTL or lease option requires at least one --put");
         }
         for (int i = 0; i < puts.size(); i += PUT_ARITY) {
             Bytes key = options.decode("KEY", puts.get(i));
@@ -130,12 +125,10 @@ final class CasBatchCommand extends ClientCommand {
 
     private long version(String option, String text) {
         try {
-            return new Converters.Unsigned64().convert(text);
+            return Converters.unsigned64(text);
         } catch (TypeConversionException e) {
-            throw new ParameterException(
-                    spec.commandLine(),
-                    "invalid value for VERSION of option '" + option + "': " + e.getMessage(),
-                    e);
+            throw new UsageException(
+                    "invalid value for VERSION of option '" + option + "': " + e.getMessage(), e);
         }
     }
 

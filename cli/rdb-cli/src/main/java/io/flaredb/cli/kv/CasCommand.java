@@ -10,6 +10,7 @@ import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
@@ -27,11 +28,8 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
 /** Implements the {@code flaredb cas} commands, which read and write versioned keys. */
@@ -124,10 +122,9 @@ public final class CasCommand extends CommandGroup {
         @Option(
                 names = "--by",
                 paramLabel = "N",
-                defaultValue = "1",
                 converter = Signed64.class,
                 description = "The number to add; may be negative. Default: 1.")
-        private long delta;
+        private long delta = 1;
 
         @Mixin private ExpiryOptions.OfUpsert expiryOptions;
 
@@ -138,12 +135,7 @@ public final class CasCommand extends CommandGroup {
             IncrementResult result =
                     WriteOutcomeResolver.increment(() -> db.cas().increment(name, delta, expiry));
             String value = Long.toString(result.value());
-            if (output.isJson()) {
-                output.json(new IncrementedJson(new Uint64(result.version()), value));
-            } else {
-                output.line(value);
-            }
-            return ExitCode.OK;
+            return output.result(new IncrementedJson(new Uint64(result.version()), value), value);
         }
     }
 
@@ -165,7 +157,7 @@ public final class CasCommand extends CommandGroup {
             Bytes name = options.decode("KEY", key);
             Optional<VersionedValue> found = stale.cas(db).get(name);
             if (found.isEmpty()) {
-                return reportNotFound(name, output);
+                return output.notFound(name);
             }
             VersionedEntry entry = toEntry(name, found.get());
             if (output.isJson()) {
@@ -197,7 +189,6 @@ public final class CasCommand extends CommandGroup {
                 "  flaredb cas delete --all"
             })
     static final class Delete extends ClientCommand {
-        @Spec private CommandSpec spec;
 
         @Option(
                 names = "--expect",
@@ -222,12 +213,10 @@ public final class CasCommand extends CommandGroup {
                 CasResult result =
                         WriteOutcomeResolver.swap(
                                 () -> db.cas().delete(key) ? new CasResult.Swapped(0) : ABSENT);
-                boolean existed = result instanceof CasResult.Swapped;
-                if (output.isJson()) {
-                    output.json(Map.of("deleted", existed));
-                } else if (!existed) {
-                    output.notFound(key);
+                if (result instanceof CasResult.Swapped) {
+                    return output.acknowledge("deleted");
                 }
+                output.notFound(key, Map.of("deleted", false));
                 return ExitCode.OK;
             }
             long version = expected.getAsLong();
@@ -237,8 +226,7 @@ public final class CasCommand extends CommandGroup {
 
         private ExitCode deleteRange(FlareDb db, KeyRange range, Output output) {
             if (expected.isPresent()) {
-                throw new ParameterException(
-                        spec.commandLine(),
+                throw new UsageException(
                         "--expect cannot be combined with a range; a range delete is"
                                 + " unconditional");
             }
@@ -274,7 +262,7 @@ public final class CasCommand extends CommandGroup {
                     });
             return result instanceof CasResult.Swapped
                     ? report(name, 0, result, output)
-                    : reportNotFound(name, output);
+                    : output.notFound(name);
         }
     }
 
@@ -312,8 +300,7 @@ public final class CasCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            output.count(stale.cas(db).count(range.toRange(options)));
-            return ExitCode.OK;
+            return output.count(stale.cas(db).count(range.toRange(options)));
         }
     }
 
@@ -362,20 +349,11 @@ public final class CasCommand extends CommandGroup {
                 return OptionalLong.empty();
             }
             try {
-                return OptionalLong.of(new Converters.Unsigned64().convert(text));
+                return OptionalLong.of(Converters.unsigned64(text));
             } catch (TypeConversionException e) {
                 throw new TypeConversionException(e.getMessage() + "; specify a version or 'any'");
             }
         }
-    }
-
-    private static ExitCode reportNotFound(Bytes key, Output output) {
-        if (output.isJson()) {
-            output.json(new NotFoundJson(key));
-        } else {
-            output.notFound(key);
-        }
-        return ExitCode.NOT_FOUND;
     }
 
     private static VersionedEntry toEntry(Bytes key, VersionedValue found) {
@@ -384,11 +362,10 @@ public final class CasCommand extends CommandGroup {
 
     private static ExitCode printEntries(
             Iterable<VersionedEntry> entries, boolean withValues, Output output) {
-        output.entries(
+        return output.entries(
                 entries,
                 entry -> toLine(entry, withValues, output),
                 entry -> toJson(entry, withValues));
-        return ExitCode.OK;
     }
 
     private static String toLine(VersionedEntry entry, boolean withValue, Output output) {
@@ -431,12 +408,8 @@ public final class CasCommand extends CommandGroup {
             Bytes key, long expectedVersion, CasResult result, Output output) {
         return switch (result) {
             case CasResult.Swapped(long version) -> {
-                if (output.isJson()) {
-                    output.json(new SwappedJson(true, new Uint64(version)));
-                } else {
-                    output.line(Long.toUnsignedString(version));
-                }
-                yield ExitCode.OK;
+                yield output.result(
+                        new SwappedJson(true, new Uint64(version)), Long.toUnsignedString(version));
             }
             case CasResult.Conflict(long currentVersion, Optional<Bytes> currentValue) -> {
                 if (output.isJson()) {

@@ -4,14 +4,12 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.output.UsageException;
 import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /**
  * The arguments of a delete command, which select either one key or a key range.
@@ -34,9 +32,6 @@ final class DeleteArguments {
 
     record Range(KeyRange range) implements Selection {}
 
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
-
     @Parameters(
             arity = "0..1",
             paramLabel = "KEY",
@@ -51,28 +46,29 @@ final class DeleteArguments {
     /**
      * Returns the selected key or range.
      *
-     * @throws ParameterException if the arguments are missing or contradictory, the range is
-     *     inverted, or it covers all keys or has an empty bound without {@code --all}
+     * @throws UsageException if the arguments are missing or contradictory, the range is inverted,
+     *     or it covers all keys or has an empty bound without {@code --all}
      */
     Selection selection(ClientOptions options) {
         boolean hasRange = all || rangeOptions.isGiven();
         if (key != null) {
             if (hasRange) {
-                throw usageError("KEY cannot be combined with --prefix, --from, --to or --all");
+                throw new UsageException(
+                        "KEY cannot be combined with --prefix, --from, --to or --all");
             }
             return new SingleKey(options.decode("KEY", key));
         }
         if (!hasRange) {
-            throw usageError("specify a KEY, a range (--prefix, --from or --to), or --all");
+            throw new UsageException("specify a KEY, a range (--prefix, --from or --to), or --all");
         }
         KeyRange range = rangeOptions.toRange(options);
         if (range.isEmpty() && !range.startInclusive().equals(range.endExclusive())) {
-            throw usageError(
+            throw new UsageException(
                     "--from %s is after --to %s; swap the bounds"
                             .formatted(range.startInclusive(), range.endExclusive()));
         }
         if (coversAllKeys(range) != all) {
-            throw usageError(
+            throw new UsageException(
                     all
                             ? "--all cannot be combined with a narrower range"
                             : "the range covers all keys; use --all to delete them");
@@ -92,9 +88,5 @@ final class DeleteArguments {
         Arrays.fill(largestKey, (byte) 0xff);
         Bytes smallestKey = Bytes.wrap(new byte[1]);
         return range.contains(smallestKey) && range.contains(Bytes.wrap(largestKey));
-    }
-
-    private ParameterException usageError(String message) {
-        return new ParameterException(mixee.commandLine(), message);
     }
 }

@@ -1,27 +1,21 @@
 package io.flaredb.cli.kv;
 
-import io.flaredb.cli.command.TtlConverter;
+import io.flaredb.cli.command.Between;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.lease.LeaseId;
 import java.time.Duration;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.ITypeConverter;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
-import picocli.CommandLine.TypeConversionException;
 
 /** The options with which a CAS write sets or clears the expiry of its keys. */
 class ExpiryOptions {
-    @Spec(Spec.Target.MIXEE)
-    CommandSpec mixee;
 
+    @Between(min = "1ms", max = "3650d")
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            converter = TtlConverter.OfKey.class,
             description =
                     "Delete the key after this time, from 1ms to 3650d. Units: ms, s, m, h, d. Default: the key keeps its deadline or lease.")
     private @Nullable Duration ttl;
@@ -29,7 +23,6 @@ class ExpiryOptions {
     @Option(
             names = "--lease",
             paramLabel = "ID",
-            converter = LeaseIdConverter.class,
             description = "Delete the key when this lease ends; see 'flaredb lease'.")
     private @Nullable LeaseId lease;
 
@@ -38,8 +31,7 @@ class ExpiryOptions {
 
     Expiry expiry() {
         if (countGiven() > 1) {
-            throw new ParameterException(
-                    mixee.commandLine(), "specify only one of --ttl, --lease and --no-ttl");
+            throw new UsageException("specify only one of --ttl, --lease and --no-ttl");
         }
         if (ttl != null) {
             return Expiry.after(ttl);
@@ -53,7 +45,7 @@ class ExpiryOptions {
     /** Returns an expiry that changes an existing key. */
     Expiry newExpiry() {
         if (countGiven() == 0) {
-            throw new ParameterException(mixee.commandLine(), "specify --ttl, --lease or --no-ttl");
+            throw new UsageException("specify --ttl, --lease or --no-ttl");
         }
         return expiry();
     }
@@ -64,33 +56,20 @@ class ExpiryOptions {
 
     /** The options of a write that may create its key. */
     static final class OfUpsert extends ExpiryOptions {
+        @Between(min = "1ms", max = "3650d")
         @Option(
                 names = "--ttl-if-created",
                 paramLabel = "DURATION",
-                converter = TtlConverter.OfKey.class,
                 description = "Like --ttl, but only if the write creates the key.")
         private @Nullable Duration ttlIfCreated;
 
         @Override
         Expiry expiry() {
             if (ttlIfCreated != null && countGiven() > 0) {
-                throw new ParameterException(
-                        mixee.commandLine(),
+                throw new UsageException(
                         "--ttl-if-created cannot be combined with --ttl, --lease or --no-ttl");
             }
             return ttlIfCreated == null ? super.expiry() : Expiry.afterIfCreated(ttlIfCreated);
-        }
-    }
-
-    /** Parses a lease ID. */
-    static final class LeaseIdConverter implements ITypeConverter<LeaseId> {
-        @Override
-        public LeaseId convert(String text) {
-            try {
-                return LeaseId.parse(text);
-            } catch (IllegalArgumentException e) {
-                throw new TypeConversionException(e.getMessage());
-            }
         }
     }
 }

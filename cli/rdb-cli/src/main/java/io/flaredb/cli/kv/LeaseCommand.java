@@ -1,11 +1,11 @@
 package io.flaredb.cli.kv;
 
-import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Between;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.TtlConverter;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.JsonFields;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
@@ -44,17 +44,7 @@ public final class LeaseCommand extends CommandGroup {
 
     record LeaseJson(String id, long ttlMs) {}
 
-    record LeaseInfoJson(
-            boolean found,
-            String id,
-            long ttlMs,
-            long remainingMs,
-            @Nullable String owner,
-            List<Bytes> keys) {}
-
     record LeaseSummaryJson(String id, long ttlMs, long remainingMs, @Nullable String owner) {}
-
-    record EndedLeaseJson(boolean found, String id) {}
 
     @Command(
             name = "grant",
@@ -66,11 +56,11 @@ public final class LeaseCommand extends CommandGroup {
                 "  flaredb lease keep-alive $id"
             })
     static final class GrantLease extends ClientCommand {
+        @Between(min = "1s", max = "3650d")
         @Option(
                 names = "--ttl",
                 required = true,
                 paramLabel = "DURATION",
-                converter = TtlConverter.OfLease.class,
                 description =
                         "The lease ends if it is not renewed for this long, from 1s to 3650d. Units: ms, s, m, h, d.")
         private Duration ttl;
@@ -78,21 +68,13 @@ public final class LeaseCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             LeaseId id = WriteOutcomeResolver.grant(() -> db.leases().grantUnmanaged(ttl));
-            if (output.isJson()) {
-                output.json(new LeaseJson(id.toString(), ttl.toMillis()));
-            } else {
-                output.line(id.toString());
-            }
-            return ExitCode.OK;
+            return output.result(new LeaseJson(id.toString(), ttl.toMillis()), id.toString());
         }
     }
 
     /** A command for one lease. An ended lease is reported as not found. */
     abstract static class ExistingLeaseCommand extends ClientCommand {
-        @Parameters(
-                paramLabel = "ID",
-                converter = ExpiryOptions.LeaseIdConverter.class,
-                description = "The ID that 'lease grant' printed.")
+        @Parameters(paramLabel = "ID", description = "The ID that 'lease grant' printed.")
         private LeaseId id;
 
         @Override
@@ -155,11 +137,9 @@ public final class LeaseCommand extends CommandGroup {
         }
 
         private static void printTtl(LeaseId id, Duration ttl, Output output) {
-            if (output.isJson()) {
-                output.json(new LeaseJson(id.toString(), ttl.toMillis()));
-            } else {
-                output.line("ttl " + ExpiryFormat.seconds(ttl));
-            }
+            output.result(
+                    new LeaseJson(id.toString(), ttl.toMillis()),
+                    "ttl " + ExpiryFormat.seconds(ttl));
             output.finish();
         }
     }
@@ -200,8 +180,7 @@ public final class LeaseCommand extends CommandGroup {
                                                             user, page.getLast().id(), PAGE_LEASES))
                             .flatMap(List::stream);
             Iterator<LeaseSummary> iterator = all.iterator();
-            output.entries(() -> iterator, ListLeases::line, ListLeases::json);
-            return ExitCode.OK;
+            return output.entries(() -> iterator, ListLeases::line, ListLeases::json);
         }
 
         private static String line(LeaseSummary lease) {
@@ -242,8 +221,7 @@ public final class LeaseCommand extends CommandGroup {
                 // owner
                 throw new InvalidRequestException("--user is empty; give the name of a user");
             }
-            output.count(db.leases().revokeAll(user));
-            return ExitCode.OK;
+            return output.count(db.leases().revokeAll(user));
         }
     }
 
@@ -256,24 +234,24 @@ public final class LeaseCommand extends CommandGroup {
         ExitCode run(Leases leases, LeaseId id, Output output) {
             Optional<LeaseInfo> found = leases.inspect(id);
             if (found.isEmpty()) {
-                if (output.isJson()) {
-                    output.json(new EndedLeaseJson(false, id.toString()));
-                } else {
-                    output.diagnostic("not found: lease " + id + " has ended or never existed");
-                }
+                output.result(
+                        new JsonFields().add("found", false).add("id", id.toString()),
+                        () ->
+                                output.diagnostic(
+                                        "not found: lease " + id + " has ended or never existed"));
                 return ExitCode.NOT_FOUND;
             }
             LeaseInfo lease = found.get();
             String owner = lease.owner().isEmpty() ? null : lease.owner();
             if (output.isJson()) {
                 output.json(
-                        new LeaseInfoJson(
-                                true,
-                                id.toString(),
-                                lease.ttl().toMillis(),
-                                lease.remaining().toMillis(),
-                                owner,
-                                lease.keys()));
+                        new JsonFields()
+                                .add("found", true)
+                                .add("id", id.toString())
+                                .add("ttl_ms", lease.ttl().toMillis())
+                                .add("remaining_ms", lease.remaining().toMillis())
+                                .add("owner", owner)
+                                .add("keys", lease.keys()));
                 return ExitCode.OK;
             }
             output.line("ttl " + ExpiryFormat.seconds(lease.ttl()));

@@ -6,28 +6,21 @@ import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.command.HelpTexts;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.file.AccessDeniedException;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** The key and value of a put command. The value comes from an argument, a file or stdin. */
 final class PutArguments {
     private static final String STDIN = "-";
-
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
 
     @Parameters(index = "0", paramLabel = "KEY", description = HelpTexts.KEY)
     private String key;
@@ -52,8 +45,7 @@ final class PutArguments {
     Bytes value(ClientOptions options) {
         Path source = file;
         if ((argument == null) == (source == null)) {
-            throw new ParameterException(
-                    mixee.commandLine(), "specify exactly one of VALUE and --value-file");
+            throw new UsageException("specify exactly one of VALUE and --value-file");
         }
         return source == null
                 ? options.decode("VALUE", Objects.requireNonNull(argument))
@@ -66,24 +58,14 @@ final class PutArguments {
                 source.toString().equals(STDIN) ? environment.in() : Files.newInputStream(source)) {
             bytes = in.readNBytes(SizeLimits.MAX_VALUE_BYTES + 1);
         } catch (IOException e) {
-            throw new CommandException(ExitCode.FAILED, "cannot read " + source + ": " + reason(e));
+            throw new CommandException(
+                    ExitCode.FAILED, "cannot read " + source + ": " + Diagnostics.reason(e));
         }
         if (bytes.length > SizeLimits.MAX_VALUE_BYTES) {
-            throw new ParameterException(
-                    mixee.commandLine(),
+            throw new UsageException(
                     "the value in %s exceeds the maximum of %d bytes"
                             .formatted(source, SizeLimits.MAX_VALUE_BYTES));
         }
         return Bytes.wrap(bytes);
-    }
-
-    /** Returns the reason without the file name, which the JDK's messages include. */
-    private static @Nullable String reason(IOException e) {
-        return switch (e) {
-            case NoSuchFileException unused -> "no such file";
-            case AccessDeniedException unused -> "permission denied";
-            case FileSystemException failed when failed.getReason() != null -> failed.getReason();
-            default -> e.getMessage();
-        };
     }
 }

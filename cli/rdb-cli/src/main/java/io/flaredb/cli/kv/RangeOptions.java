@@ -3,16 +3,12 @@ package io.flaredb.cli.kv;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.output.UsageException;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Spec;
 
 /** The options that select a key range: {@code --prefix}, {@code --from} and {@code --to}. */
 public final class RangeOptions {
-    @Spec(Spec.Target.MIXEE)
-    private CommandSpec mixee;
 
     @Option(
             names = "--prefix",
@@ -46,8 +42,7 @@ public final class RangeOptions {
     public KeyRange toRange(ClientOptions options) {
         if (prefix != null) {
             if (from != null || to != null) {
-                throw new ParameterException(
-                        mixee.commandLine(), "--prefix cannot be combined with --from or --to");
+                throw new UsageException("--prefix cannot be combined with --from or --to");
             }
             return KeyRange.startingWith(options.decode("--prefix", prefix));
         }
@@ -61,12 +56,10 @@ public final class RangeOptions {
      */
     void rejectEmptyBounds(KeyRange range) {
         if (from != null && range.startInclusive().isEmpty()) {
-            throw new ParameterException(
-                    mixee.commandLine(), "--from is empty; omit it to start at the first key");
+            throw new UsageException("--from is empty; omit it to start at the first key");
         }
         if (to != null && range.endExclusive().isEmpty()) {
-            throw new ParameterException(
-                    mixee.commandLine(), "--to is empty; omit it to include the last key");
+            throw new UsageException("--to is empty; omit it to include the last key");
         }
     }
 

@@ -7,6 +7,7 @@ import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.HelpTexts;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import java.util.ArrayList;
@@ -16,10 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** Implements the {@code flaredb raw} commands, which read and write unversioned keys. */
 @Command(
@@ -76,17 +74,12 @@ public final class RawCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             Bytes name = options.decode("KEY", key);
             Optional<Bytes> value = stale.raw(db).get(name);
-            if (output.isJson()) {
-                output.json(
-                        value.isPresent()
-                                ? new FoundJson(true, name, value.get())
-                                : new NotFoundJson(name));
-            } else if (value.isPresent()) {
-                output.line(output.encoded(value.get()));
-            } else {
-                output.notFound(name);
+            if (value.isEmpty()) {
+                return output.notFound(name);
             }
-            return value.isPresent() ? ExitCode.OK : ExitCode.NOT_FOUND;
+            return output.result(
+                    new FoundJson(true, name, value.get()),
+                    () -> output.line(output.encoded(value.get())));
         }
     }
 
@@ -148,8 +141,7 @@ public final class RawCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            output.count(stale.raw(db).count(range.toRange(options)));
-            return ExitCode.OK;
+            return output.count(stale.raw(db).count(range.toRange(options)));
         }
     }
 
@@ -171,7 +163,6 @@ public final class RawCommand extends CommandGroup {
 
     @Command(name = "batch-put", description = "Write several keys, atomically within each region.")
     static final class BatchPut extends ClientCommand {
-        @Spec private CommandSpec spec;
 
         @Parameters(
                 arity = "1..*",
@@ -184,7 +175,7 @@ public final class RawCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             if (pairs.size() % 2 != 0) {
-                throw new ParameterException(spec.commandLine(), "the last KEY has no VALUE");
+                throw new UsageException("the last KEY has no VALUE");
             }
             Map<Bytes, Bytes> entries = new LinkedHashMap<>();
             for (int i = 0; i < pairs.size(); i += 2) {
@@ -198,16 +189,14 @@ public final class RawCommand extends CommandGroup {
     }
 
     private static ExitCode printKeys(Iterable<KeyValue> entries, Output output) {
-        output.entries(
+        return output.entries(
                 entries, entry -> output.encoded(entry.key()), entry -> new KeyJson(entry.key()));
-        return ExitCode.OK;
     }
 
     private static ExitCode printEntries(Iterable<KeyValue> entries, Output output) {
-        output.entries(
+        return output.entries(
                 entries,
                 entry -> output.encoded(entry.key()) + '\t' + output.encoded(entry.value()),
                 entry -> new EntryJson(entry.key(), entry.value()));
-        return ExitCode.OK;
     }
 }

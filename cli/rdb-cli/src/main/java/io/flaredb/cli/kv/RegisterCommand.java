@@ -1,9 +1,9 @@
 package io.flaredb.cli.kv;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Between;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.InterruptOnShutdown;
-import io.flaredb.cli.command.TtlConverter;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
@@ -32,10 +32,10 @@ public final class RegisterCommand extends ClientCommand {
     @Parameters(index = "1", paramLabel = "VALUE", description = "The value, such as an address.")
     private String value;
 
+    @Between(min = "1s", max = "3650d")
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            converter = TtlConverter.OfLease.class,
             description = "How long the key outlives a crash of this process. Default: 10s.")
     private Duration ttl = Recipes.DEFAULT_TTL;
 

@@ -1,8 +1,8 @@
 package io.flaredb.cli.kv;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientOptions;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.client.ScanOptions;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
@@ -14,10 +14,10 @@ import picocli.CommandLine.Option;
 final class ScanArguments {
     @Mixin private RangeOptions range;
 
+    @AtMost(Integer.MAX_VALUE)
     @Option(
             names = "--limit",
             paramLabel = "N",
-            converter = Limit.class,
             description = "Print at most N entries. Default: no limit.")
     private @Nullable Integer limit;
 
@@ -42,11 +42,5 @@ final class ScanArguments {
 
     boolean isKeysOnly() {
         return keysOnly;
-    }
-
-    static final class Limit extends Converters.Count {
-        Limit() {
-            super(Integer.MAX_VALUE);
-        }
     }
 }

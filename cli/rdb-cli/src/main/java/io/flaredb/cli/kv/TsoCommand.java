@@ -1,7 +1,7 @@
 package io.flaredb.cli.kv;
 
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
@@ -16,13 +16,12 @@ import picocli.CommandLine.Option;
         name = "tso",
         description = "Allocate timestamps that are unique and increasing across the cluster.")
 public final class TsoCommand extends ClientCommand {
+    @AtMost(Tso.MAX_COUNT)
     @Option(
             names = "--count",
             paramLabel = "N",
-            defaultValue = "1",
-            converter = Count.class,
             description = "Number of timestamps, from 1 to 262144. Default: 1.")
-    private int count;
+    private int count = 1;
 
     record TimestampsJson(Uint64 first, Uint64 last, int count) {}
 
@@ -39,11 +38,5 @@ public final class TsoCommand extends ClientCommand {
             }
         }
         return ExitCode.OK;
-    }
-
-    static final class Count extends Converters.Count {
-        Count() {
-            super(Tso.MAX_COUNT);
-        }
     }
 }

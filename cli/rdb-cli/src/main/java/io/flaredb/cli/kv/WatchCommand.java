@@ -2,11 +2,12 @@ package io.flaredb.cli.kv;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.watch.Watch;
@@ -19,11 +20,8 @@ import java.util.concurrent.ExecutionException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb watch}, which prints the changes of CAS keys as they happen. */
 @Command(
@@ -43,7 +41,6 @@ import picocli.CommandLine.Spec;
             "  flaredb watch --prefix services/ --initial -o json"
         })
 public final class WatchCommand extends ClientCommand {
-    @Spec private CommandSpec spec;
 
     @Parameters(
             arity = "0..1",
@@ -66,10 +63,10 @@ public final class WatchCommand extends ClientCommand {
                             + " range must be the same.")
     private @Nullable String cursor;
 
+    @AtMost(Integer.MAX_VALUE)
     @Option(
             names = "--count",
             paramLabel = "N",
-            converter = Count.class,
             description = "Exit after N events. Default: no limit.")
     private @Nullable Integer count;
 
@@ -99,8 +96,7 @@ public final class WatchCommand extends ClientCommand {
 
     private Watch start(FlareDb db, WatchListener listener) {
         if ((key != null) == range.isGiven()) {
-            throw new ParameterException(
-                    spec.commandLine(),
+            throw new UsageException(
                     key != null
                             ? "KEY cannot be combined with --prefix, --from or --to"
                             : "specify a KEY or a range (--prefix, --from or --to); --prefix ''"
@@ -159,20 +155,16 @@ public final class WatchCommand extends ClientCommand {
 
         private void print(WatchEvent.Put put) {
             Uint64 version = new Uint64(put.version());
-            if (output.isJson()) {
-                output.json(new PutJson("put", put.key(), version, put.value(), cursorOf(put)));
-            } else {
-                line("put", put.key(), version + "\t" + output.encoded(put.value()));
-            }
+            output.result(
+                    new PutJson("put", put.key(), version, put.value(), cursorOf(put)),
+                    () -> line("put", put.key(), version + "\t" + output.encoded(put.value())));
         }
 
         private void print(String type, WatchEvent.Change removal) {
             Uint64 version = new Uint64(removal.version());
-            if (output.isJson()) {
-                output.json(new RemovalJson(type, removal.key(), version, cursorOf(removal)));
-            } else {
-                line(type, removal.key(), version.toString());
-            }
+            output.result(
+                    new RemovalJson(type, removal.key(), version, cursorOf(removal)),
+                    () -> line(type, removal.key(), version.toString()));
         }
 
         private void print(WatchEvent.Resync resync) {
@@ -180,11 +172,9 @@ public final class WatchCommand extends ClientCommand {
             KeyRange watched = resync.cursor().range();
             Bytes from = innerBound(lost.startInclusive(), watched.startInclusive());
             Bytes to = innerBound(lost.endExclusive(), watched.endExclusive());
-            if (output.isJson()) {
-                output.json(new ResyncJson("resync", from, to, cursorOf(resync)));
-            } else {
-                line("resync", from, output.encoded(to));
-            }
+            output.result(
+                    new ResyncJson("resync", from, to, cursorOf(resync)),
+                    () -> line("resync", from, output.encoded(to)));
         }
 
         /** Omits the watch's own bounds, because the end of a key or prefix may not be text. */
@@ -213,12 +203,6 @@ public final class WatchCommand extends ClientCommand {
         @Override
         public void onError(Throwable error) {
             finished.completeExceptionally(error);
-        }
-    }
-
-    static final class Count extends Converters.Count {
-        Count() {
-            super(Integer.MAX_VALUE);
         }
     }
 }

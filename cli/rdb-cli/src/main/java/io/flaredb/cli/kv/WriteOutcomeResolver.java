@@ -9,6 +9,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.lease.LeaseId;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
@@ -48,50 +49,31 @@ public final class WriteOutcomeResolver {
      * WriteOutcome.Swap}.
      */
     static CasResult swap(Supplier<CasResult> write) {
-        try {
-            return write.get();
-        } catch (OutcomeUnknownException unknown) {
-            return switch (unknown.resolve()) {
-                case WriteOutcome.Swap(CasResult result) -> result;
-                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
-                default -> throw unknown;
-            };
-        }
+        return resolve(write, WriteOutcome.Swap.class, WriteOutcome.Swap::result);
     }
 
     public static CasBatchResult batch(Supplier<CasBatchResult> write) {
-        try {
-            return write.get();
-        } catch (OutcomeUnknownException unknown) {
-            return switch (unknown.resolve()) {
-                case WriteOutcome.Batch(CasBatchResult result) -> result;
-                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
-                default -> throw unknown;
-            };
-        }
+        return resolve(write, WriteOutcome.Batch.class, WriteOutcome.Batch::result);
     }
 
     static IncrementResult increment(Supplier<IncrementResult> write) {
-        try {
-            return write.get();
-        } catch (OutcomeUnknownException unknown) {
-            return switch (unknown.resolve()) {
-                case WriteOutcome.Increment(IncrementResult result) -> result;
-                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
-                default -> throw unknown;
-            };
-        }
+        return resolve(write, WriteOutcome.Increment.class, WriteOutcome.Increment::result);
     }
 
     static LeaseId grant(Supplier<LeaseId> write) {
+        return resolve(write, WriteOutcome.LeaseGranted.class, WriteOutcome.LeaseGranted::id);
+    }
+
+    private static <O extends WriteOutcome, R> R resolve(
+            Supplier<R> write, Class<O> applied, Function<O, R> result) {
         try {
             return write.get();
         } catch (OutcomeUnknownException unknown) {
-            return switch (unknown.resolve()) {
-                case WriteOutcome.LeaseGranted(LeaseId id) -> id;
-                case WriteOutcome.NotApplied() -> throw notApplied(unknown);
-                default -> throw unknown;
-            };
+            WriteOutcome outcome = unknown.resolve();
+            if (applied.isInstance(outcome)) {
+                return result.apply(applied.cast(outcome));
+            }
+            throw outcome instanceof WriteOutcome.NotApplied ? notApplied(unknown) : unknown;
         }
     }
 

@@ -1,10 +1,9 @@
 package io.flaredb.cli.lock;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Between;
 import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.InterruptOnShutdown;
-import io.flaredb.cli.command.TtlConverter;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
@@ -32,19 +31,19 @@ abstract class ContenderCommand extends ClientCommand {
             description = "The CAS key of the lock or election.")
     private String name;
 
+    @Between(min = "1s", max = "3650d")
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            converter = TtlConverter.OfLease.class,
             description =
                     "How long NAME stays taken if this process crashes or loses its connection."
                             + " Default: 10s.")
     Duration ttl = Recipes.DEFAULT_TTL;
 
+    @Between(min = "0s", max = "1440m", orZero = true)
     @Option(
             names = "--wait",
             paramLabel = "DURATION",
-            converter = Wait.class,
             description =
                     "Exit with 3 if NAME is not free within this time; 0 does not wait. Default:"
                             + " no limit.")
@@ -106,17 +105,6 @@ abstract class ContenderCommand extends ClientCommand {
             throw e.getCause() instanceof RuntimeException cause
                     ? cause
                     : new IllegalStateException(e.getCause());
-        }
-    }
-
-    static final class Wait extends Converters.Durations {
-        Wait() {
-            super(Duration.ZERO, Duration.ofDays(1), "0s and 1440m");
-        }
-
-        @Override
-        public Duration convert(String text) {
-            return text.equals("0") ? Duration.ZERO : super.convert(text);
         }
     }
 }

@@ -1,11 +1,12 @@
 package io.flaredb.cli.lock;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.recipe.ElectedLeader;
 import io.flaredb.client.recipe.Election;
@@ -13,15 +14,13 @@ import io.flaredb.client.recipe.ElectionListener;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.watch.Watch;
 import java.time.temporal.ChronoUnit;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb elect}, which campaigns in a leader election or observes it. */
 @Command(
@@ -38,7 +37,6 @@ import picocli.CommandLine.Spec;
             "  flaredb elect elections/scheduler --observe"
         })
 public final class ElectCommand extends ContenderCommand {
-    @Spec private CommandSpec spec;
 
     @Parameters(
             index = "1",
@@ -50,28 +48,26 @@ public final class ElectCommand extends ContenderCommand {
     @Option(names = "--observe", description = "Print the leaders instead of campaigning.")
     private boolean observe;
 
+    @AtMost(Integer.MAX_VALUE)
     @Option(
             names = "--count",
             paramLabel = "N",
-            converter = Count.class,
             description = "With --observe, exit after N lines. Default: no limit.")
     private @Nullable Integer count;
 
     record LeaderJson(String type, Uint64 token, Bytes value) {}
 
-    record NoLeaderJson(String type) {}
-
     @Override
     ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException {
         if (observe == (value != null)) {
-            throw usage("specify exactly one of VALUE and --observe");
+            throw new UsageException("specify exactly one of VALUE and --observe");
         }
         Election election = db.recipes().election(name, ttl);
         if (value == null) {
             return observe(election, output);
         }
         if (count != null) {
-            throw usage("--count requires --observe");
+            throw new UsageException("--count requires --observe");
         }
         Bytes published = options.decode("VALUE", value);
         String label = "election \"" + output.encoded(name) + '"';
@@ -118,26 +114,12 @@ public final class ElectCommand extends ContenderCommand {
         if (current.isPresent()) {
             Uint64 token = new Uint64(current.get().token());
             Bytes published = current.get().value();
-            if (output.isJson()) {
-                output.json(new LeaderJson("leader", token, published));
-            } else {
-                output.line("leader\t" + token + '\t' + output.encoded(published));
-            }
-        } else if (output.isJson()) {
-            output.json(new NoLeaderJson("none"));
+            output.result(
+                    new LeaderJson("leader", token, published),
+                    "leader\t" + token + '\t' + output.encoded(published));
         } else {
-            output.line("none");
+            output.result(Map.of("type", "none"), "none");
         }
         output.finish();
-    }
-
-    private ParameterException usage(String message) {
-        return new ParameterException(spec.commandLine(), message);
-    }
-
-    static final class Count extends Converters.Count {
-        Count() {
-            super(Integer.MAX_VALUE);
-        }
     }
 }

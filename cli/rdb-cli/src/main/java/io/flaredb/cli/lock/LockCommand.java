@@ -126,9 +126,10 @@ public final class LockCommand extends ContenderCommand {
         Map<String, String> variables = builder.environment();
         variables.put("FLAREDB_FENCING_TOKEN", Long.toUnsignedString(held.token()));
         String callerLocale = variables.remove("FLAREDB_CALLER_LC_ALL"); // set by bin/flaredb
-        if (callerLocale != null) {
-            variables.compute(
-                    "LC_ALL", (unused, unused2) -> callerLocale.isEmpty() ? null : callerLocale);
+        if ("".equals(callerLocale)) {
+            variables.remove("LC_ALL");
+        } else if (callerLocale != null) {
+            variables.put("LC_ALL", callerLocale);
         }
         return builder;
     }

@@ -33,17 +33,10 @@ public enum LogLevel {
             return defaultLevel;
         }
         try {
-            return new Converter().convert(text);
+            return new Converters.Choice<>(values()).convert(text);
         } catch (TypeConversionException e) {
             throw new CommandException(
                     ExitCode.USAGE, "invalid value for " + VARIABLE + ": " + e.getMessage());
-        }
-    }
-
-    /** Parses a log level. */
-    public static final class Converter extends Converters.Choice<LogLevel> {
-        Converter() {
-            super(values());
         }
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.cli.logging;
 
-import io.flaredb.cli.command.Converters;
 import io.flaredb.storage.datadir.DataDirectory;
 import java.io.PrintStream;
 import java.nio.file.Path;
@@ -15,8 +14,6 @@ public final class LogOptions {
             paramLabel = "LEVEL",
             order = 100,
             defaultValue = "info",
-            converter = LogLevel.Converter.class,
-            completionCandidates = LogLevel.Converter.class,
             description =
                     "Level of the log on stderr: off, error, warn, info or debug. Default: info.")
     private LogLevel level;
@@ -26,8 +23,6 @@ public final class LogOptions {
             paramLabel = "FORMAT",
             order = 101,
             defaultValue = "text",
-            converter = LogFormat.Converter.class,
-            completionCandidates = LogFormat.Converter.class,
             description = "Format of the log on stderr: text or json. Default: text.")
     private LogFormat format;
 
@@ -61,13 +56,6 @@ public final class LogOptions {
     /** Returns whether stderr is a stream of JSON lines, which plain text would corrupt. */
     public boolean isJson() {
         return format == LogFormat.JSON;
-    }
-
-    /** Returns the level and the format as arguments for a child process. */
-    public List<String> arguments() {
-        return List.of(
-                "--log-level=" + Converters.Choice.name(level),
-                "--log-format=" + Converters.Choice.name(format));
     }
 
     /** Returns the arguments that give a child process an audit log of its own. */

@@ -2,6 +2,7 @@ package io.flaredb.cli.node;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.cli.command.DenialCheck;
+import io.flaredb.cli.command.EndpointProbes;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDb;
@@ -13,12 +14,9 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
 import io.flaredb.proto.node.InitClusterResponse;
-import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
-import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.server.InitialRegions;
-import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -129,7 +127,8 @@ public final class InitClient {
     private @Nullable String tryCreate(InitClusterRequest request) {
         HostAndPort target = null;
         String problem = "";
-        List<OneShotCall<GetClusterInfoResponse>> probes = probeEndpoints();
+        List<OneShotCall<GetClusterInfoResponse>> probes =
+                EndpointProbes.start(endpoints, connection, PROBE_TIMEOUT);
         throwIfDenied(probes);
         for (OneShotCall<GetClusterInfoResponse> probe : probes) {
             GetClusterInfoResponse info = probe.await();
@@ -151,7 +150,12 @@ public final class InitClient {
             return problem;
         }
         OneShotCall<InitClusterResponse> call =
-                start(target, ClusterInitGrpc.getInitClusterMethod(), request, timeout);
+                OneShotCall.start(
+                        target,
+                        connection.credentials(),
+                        ClusterInitGrpc.getInitClusterMethod(),
+                        request,
+                        timeout);
         InitClusterResponse response = call.await();
         if (response != null) {
             nodes = response.getNodes();
@@ -204,22 +208,6 @@ public final class InitClient {
             return "it is not available yet: " + e.getMessage();
         }
         return null;
-    }
-
-    private List<OneShotCall<GetClusterInfoResponse>> probeEndpoints() {
-        return endpoints.stream()
-                .map(address ->
-                        start(
-                                address,
-                                PlacementDriverGrpc.getGetClusterInfoMethod(),
-                                GetClusterInfoRequest.getDefaultInstance(),
-                                PROBE_TIMEOUT))
-                .toList();
-    }
-
-    private <Q, R> OneShotCall<R> start(
-            HostAndPort address, MethodDescriptor<Q, R> method, Q request, Duration timeout) {
-        return OneShotCall.start(address, connection.credentials(), method, request, timeout);
     }
 
     /** Repeats an attempt until it returns no problem. Returns the last problem on timeout. */

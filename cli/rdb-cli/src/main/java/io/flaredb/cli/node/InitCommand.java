@@ -1,7 +1,7 @@
 package io.flaredb.cli.node;
 
-import io.flaredb.cli.command.ClientOptions;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.AtMost;
+import io.flaredb.cli.command.OutputCommand;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.output.ExitCode;
@@ -9,7 +9,6 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.server.InitialRegions;
 import java.time.Duration;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Mixin;
@@ -21,11 +20,8 @@ import picocli.CommandLine.TypeConversionException;
         name = "init",
         description = "Create a cluster from new nodes. Run it once, against any of them.",
         footer =
-                "%nReturns when the cluster can serve writes. It waits up to --timeout (default: 30s) for the nodes to start, and as long again for the cluster.",
-        sortOptions = false,
-        sortSynopsis = false,
-        optionListHeading = "%nOptions:%n")
-public final class InitCommand implements Callable<Integer> {
+                "%nReturns when the cluster can serve writes. It waits up to --timeout (default: 30s) for the nodes to start, and as long again for the cluster.")
+public final class InitCommand extends OutputCommand {
     /** The default number of replicas of a region, and of PD members. */
     public static final int DEFAULT_REPLICAS = 3;
 
@@ -33,30 +29,27 @@ public final class InitCommand implements Callable<Integer> {
 
     record InitJson(Uint64 clusterId, int regions, int replicas) {}
 
+    @AtMost(7)
     @Option(
             names = "--replicas",
             paramLabel = "N",
-            defaultValue = "" + DEFAULT_REPLICAS,
-            converter = ReplicaCount.class,
             description = "Number of replicas per region, from 1 to 7. Default: 3.")
-    private int replicas;
+    private int replicas = DEFAULT_REPLICAS;
 
     @Option(
             names = "--pd-members",
             paramLabel = "N",
-            defaultValue = "" + DEFAULT_REPLICAS,
             converter = MemberCount.class,
             description =
                     "Number of nodes that run a member of the placement driver: 1, 3 or 5. Default: 3.")
-    private int pdMembers;
+    private int pdMembers = DEFAULT_REPLICAS;
 
     @Mixin private InitialRegionsOption initialRegions;
-    @Mixin private ClientOptions options;
+
     @Mixin private PdOption pd;
 
     @Override
-    public Integer call() {
-        Output output = options.output();
+    protected ExitCode run(Output output) {
         InitClient client =
                 new InitClient(
                         pd.endpoints(),
@@ -69,26 +62,15 @@ public final class InitCommand implements Callable<Integer> {
                                 new InitialRegions(replicas, initialRegions.splitKeys()),
                                 pdMembers));
         int regions = initialRegions.splitKeys().size() + 1;
-        if (output.isJson()) {
-            output.json(new InitJson(clusterId, regions, replicas));
-        } else {
-            output.line(
-                    "initialized cluster %s: %d region%s with %d replica%s"
-                            .formatted(
-                                    Long.toUnsignedString(clusterId.value()),
-                                    regions,
-                                    regions == 1 ? "" : "s",
-                                    replicas,
-                                    replicas == 1 ? "" : "s"));
-        }
-        output.finish();
-        return ExitCode.OK.number();
-    }
-
-    static final class ReplicaCount extends Converters.Count {
-        ReplicaCount() {
-            super(7);
-        }
+        return output.result(
+                new InitJson(clusterId, regions, replicas),
+                "initialized cluster %s: %d region%s with %d replica%s"
+                        .formatted(
+                                clusterId,
+                                regions,
+                                regions == 1 ? "" : "s",
+                                replicas,
+                                replicas == 1 ? "" : "s"));
     }
 
     static final class MemberCount implements ITypeConverter<Integer> {

@@ -2,6 +2,7 @@ package io.flaredb.cli.node;
 
 import com.google.common.collect.Comparators;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
@@ -13,9 +14,6 @@ import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.SchedulingFlags;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.daemon.WatchFlags;
-import io.flaredb.cli.output.CliEnvironment;
-import io.flaredb.cli.output.ExitCode;
-import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DescriptorBudget;
 import io.flaredb.node.NodeDirectory;
 import io.flaredb.node.NodeServer;
@@ -80,13 +78,6 @@ public final class NodeCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
-        ServerAddress address = addressOptions.address(PdOption.DEFAULT);
-        List<HostAndPort> joinList = parseJoinList(join);
-        return daemon.run(environment, () -> start(address, joinList, daemon));
-    }
-
-    @Override
     protected EtcdOptions etcdOptions() {
         return etcd;
     }
@@ -96,7 +87,8 @@ public final class NodeCommand extends DaemonCommand {
         return List.of(addressOptions.address(PdOption.DEFAULT));
     }
 
-    private Daemon.Servers start(ServerAddress address, List<HostAndPort> joinList, Daemon daemon) {
+    @Override
+    protected Daemon.Servers start(Configuration configuration, Daemon daemon) {
         ServerEnvironment environment = monitoredEnvironment(DescriptorBudget.Servers.NODE);
         StoreOptions storeOptions =
                 StoreOptions.defaults()
@@ -115,8 +107,8 @@ public final class NodeCommand extends DaemonCommand {
         NodeServer node =
                 NodeServer.start(
                         new NodeDirectory(dataDir),
-                        address,
-                        joinList,
+                        addresses().getFirst(),
+                        parseJoinList(join),
                         labels.applyTo(replication.applyTo(storeOptions)),
                         scheduling.applyTo(pdOptions),
                         daemon::fail);

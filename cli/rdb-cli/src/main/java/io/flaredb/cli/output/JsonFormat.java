@@ -3,9 +3,9 @@ package io.flaredb.cli.output;
 import com.google.gson.FieldNamingPolicy;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
-import com.google.gson.JsonPrimitive;
 import com.google.gson.JsonSerializer;
 import io.flaredb.bytes.Bytes;
+import java.util.function.Function;
 
 /**
  * Serializes result records to single-line JSON.
@@ -18,20 +18,18 @@ public final class JsonFormat {
 
     /** Creates a format that writes keys and values in the given encoding. */
     public JsonFormat(Encoding encoding) {
-        JsonSerializer<Bytes> bytes =
-                (value, unused, unused2) -> new JsonPrimitive(encoding.encode(value));
-        JsonSerializer<RegionBoundary> boundary =
-                (value, unused, unused2) -> new JsonPrimitive(value.encode(encoding));
-        JsonSerializer<Uint64> uint64 =
-                (value, unused, unused2) -> new JsonPrimitive(value.toString());
         gson =
                 new GsonBuilder()
                         .setFieldNamingPolicy(FieldNamingPolicy.LOWER_CASE_WITH_UNDERSCORES)
                         .serializeNulls()
                         .disableHtmlEscaping()
-                        .registerTypeAdapter(Bytes.class, bytes)
-                        .registerTypeAdapter(RegionBoundary.class, boundary)
-                        .registerTypeAdapter(Uint64.class, uint64)
+                        .registerTypeAdapter(Bytes.class, as(encoding::encode))
+                        .registerTypeAdapter(
+                                RegionBoundary.class,
+                                as((RegionBoundary key) -> key.encode(encoding)))
+                        .registerTypeAdapter(Uint64.class, as(Uint64::toString))
+                        .registerTypeAdapter(
+                                JsonFields.class, as((JsonFields fields) -> fields.values))
                         .create();
     }
 
@@ -42,5 +40,9 @@ public final class JsonFormat {
      */
     public String format(Object result) {
         return gson.toJson(result);
+    }
+
+    private static <T> JsonSerializer<T> as(Function<T, Object> conversion) {
+        return (value, unused, context) -> context.serialize(conversion.apply(value));
     }
 }

@@ -3,6 +3,7 @@ package io.flaredb.cli.output;
 import io.flaredb.bytes.Bytes;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -47,12 +48,39 @@ public final class Output {
         line(json.format(result));
     }
 
-    /** Reports success without data: {@code {"<field>":true}} in JSON, and nothing in text. */
-    public ExitCode acknowledge(String field) {
+    /** Writes a result: the object in JSON, and otherwise whatever {@code printText} writes. */
+    public ExitCode result(Object json, Runnable printText) {
         if (isJson()) {
-            json(Map.of(field, true));
+            json(json);
+        } else {
+            printText.run();
         }
         return ExitCode.OK;
+    }
+
+    /** Writes a result whose text form is one line. */
+    public ExitCode result(Object json, String line) {
+        return result(json, () -> line(line));
+    }
+
+    /** Writes a list: as a table, or in JSON as {@code {"<field>":[...]}}. */
+    public <T> ExitCode list(String field, Table<T> table, Function<T, ?> toJson) {
+        return result(
+                Map.of(field, table.rows().stream().map(toJson).toList()), () -> table(table));
+    }
+
+    public void table(Table<?> table) {
+        table.lines().forEach(this::line);
+    }
+
+    /** Returns the name of a constant in arguments and results. */
+    public static String nameOf(Enum<?> constant) {
+        return constant.name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+
+    /** Reports success without data: {@code {"<field>":true}} in JSON, and nothing in text. */
+    public ExitCode acknowledge(String field) {
+        return result(Map.of(field, true), () -> {});
     }
 
     /**
@@ -60,13 +88,13 @@ public final class Output {
      * {"entries":[...],"count":n}} and is buffered, so that a failure never leaves a partial
      * object.
      */
-    public <E> void entries(
+    public <E> ExitCode entries(
             Iterable<E> entries, Function<E, String> toLine, Function<E, ?> toJson) {
         if (isJson()) {
             List<Object> all = new ArrayList<>();
             entries.forEach(entry -> all.add(toJson.apply(entry)));
             json(new Listing(all, all.size()));
-            return;
+            return ExitCode.OK;
         }
         int uncheckedChars = 0;
         for (E entry : entries) {
@@ -78,15 +106,12 @@ public final class Output {
                 uncheckedChars = 0;
             }
         }
+        return ExitCode.OK;
     }
 
     /** Writes a count: {@code {"count":n}} in JSON, and the number alone in text. */
-    public void count(long count) {
-        if (isJson()) {
-            json(Map.of("count", count));
-        } else {
-            line(Long.toString(count));
-        }
+    public ExitCode count(long count) {
+        return result(Map.of("count", count), Long.toString(count));
     }
 
     /** Prints one line to stderr. */
@@ -94,9 +119,15 @@ public final class Output {
         Diagnostics.print(environment.err(), message);
     }
 
-    /** Reports on stderr that a key does not exist. */
-    public void notFound(Bytes key) {
-        diagnostic("not found: key \"" + encoded(key) + '"');
+    /** Reports that a key does not exist: on stderr, or in JSON as the given object. */
+    public void notFound(Bytes key, Object json) {
+        result(json, () -> diagnostic("not found: key \"" + encoded(key) + '"'));
+    }
+
+    /** Reports that the key of a read does not exist. */
+    public ExitCode notFound(Bytes key) {
+        notFound(key, new JsonFields().add("found", false).add("key", key));
+        return ExitCode.NOT_FOUND;
     }
 
     /** Reports on stderr that a key is not at the expected version. */

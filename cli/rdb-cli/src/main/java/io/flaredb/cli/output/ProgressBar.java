@@ -70,7 +70,7 @@ public final class ProgressBar implements AutoCloseable {
 
     /** Creates a bar on stderr that counts bytes. */
     public static ProgressBar ofBytes(CliEnvironment environment) {
-        return withRate(environment, "", ProgressBar::formatBytes);
+        return withRate(environment, "", Table::size);
     }
 
     /** Creates a bar on stderr that counts keys. */
@@ -86,19 +86,6 @@ public final class ProgressBar implements AutoCloseable {
                 amountFormat,
                 environment.ownsProcess() && isTerminal(STDERR),
                 System::nanoTime);
-    }
-
-    /** Formats a size, for example as "1.5 MiB". */
-    public static String formatBytes(long bytes) {
-        if (bytes < 1024) {
-            return bytes + " B";
-        }
-        int power = (Long.SIZE - 1 - Long.numberOfLeadingZeros(bytes)) / 10;
-        return String.format(
-                Locale.ROOT,
-                "%.1f %ciB",
-                bytes / Math.pow(1024, power),
-                "KMGTPE".charAt(power - 1));
     }
 
     /** Returns whether the stdout of this process is a terminal. */

@@ -1,43 +1,58 @@
 package io.flaredb.cli.output;
 
+import com.google.common.base.Strings;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
+import java.util.function.Function;
+import java.util.function.ToLongFunction;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** A text table with left-aligned columns. */
-public final class Table {
+public final class Table<T> {
     private static final String GAP = "  ";
     private static final String[] UNITS = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
 
-    private final List<List<String>> rows = new ArrayList<>();
+    private final List<T> rows;
 
-    public Table(String... header) {
-        rows.add(List.of(header));
+    /** The header and the cells of each column. */
+    private final List<List<String>> columns = new ArrayList<>();
+
+    /** Creates a table with one row for each element, and without columns. */
+    public Table(List<T> rows) {
+        this.rows = rows;
     }
 
-    /** Adds a row, which must have as many cells as the header. */
-    public void add(List<String> row) {
-        rows.add(List.copyOf(row));
+    /**
+     * Adds a column. Values are converted by {@link JsonFields#plain}, and null is shown as "-".
+     */
+    public Table<T> column(String header, Function<T, @Nullable Object> value) {
+        List<String> cells = new ArrayList<>(List.of(header));
+        rows.forEach(row -> cells.add(Objects.toString(JsonFields.plain(value.apply(row)), "-")));
+        columns.add(cells);
+        return this;
+    }
+
+    /** Adds a column of unsigned 64-bit integers. */
+    public Table<T> unsigned(String header, ToLongFunction<T> value) {
+        return column(header, row -> new Uint64(value.applyAsLong(row)));
+    }
+
+    List<T> rows() {
+        return rows;
     }
 
     public List<String> lines() {
-        int columns = rows.getFirst().size();
-        int[] widths = new int[columns];
-        for (List<String> row : rows) {
-            for (int i = 0; i < columns; i++) {
-                widths[i] = Math.max(widths[i], row.get(i).length());
-            }
+        String[] lines = new String[rows.size() + 1];
+        Arrays.fill(lines, "");
+        for (List<String> cells : columns) {
+            int width = cells.stream().mapToInt(String::length).max().orElseThrow();
+            Arrays.setAll(lines, i -> lines[i] + Strings.padEnd(cells.get(i), width, ' ') + GAP);
         }
-        return rows.stream().map(row -> line(row, widths)).toList();
-    }
-
-    private static String line(List<String> row, int[] widths) {
-        StringBuilder line = new StringBuilder();
-        for (int i = 0; i < widths.length; i++) {
-            String cell = row.get(i);
-            line.append(cell).repeat(' ', widths[i] - cell.length()).append(GAP);
-        }
-        return line.toString().stripTrailing();
+        return Stream.of(lines).map(String::stripTrailing).toList();
     }
 
     /** Formats a size with a binary unit, for example {@code 1.5 GiB}. */

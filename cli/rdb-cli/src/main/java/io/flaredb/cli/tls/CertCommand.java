@@ -3,16 +3,17 @@ package io.flaredb.cli.tls;
 import io.flaredb.cert.CertificateAuthority;
 import io.flaredb.cert.CertificateAuthority.Validity;
 import io.flaredb.cert.CertifiedKey;
-import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.CommandGroup;
-import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.OutputCommand;
 import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
 import java.io.IOException;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -20,16 +21,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb cert}, which creates certificates without connecting to a cluster. */
 @Command(
@@ -50,20 +46,8 @@ public final class CertCommand extends CommandGroup {
 
     record CertificateJson(String certificate, String key, String subject, String expires) {}
 
-    static final class Days extends Converters.Count {
-        Days() {
-            super(36_500);
-        }
-    }
-
     /** Writes one certificate and its key to the certificate directory. */
-    @Command(
-            sortOptions = false,
-            sortSynopsis = false,
-            parameterListHeading = "%nArguments:%n",
-            optionListHeading = "%nOptions:%n")
-    abstract static class Create implements Callable<Integer> {
-        @Spec CommandSpec spec;
+    abstract static class Create extends OutputCommand {
 
         @Option(
                 names = "--dir",
@@ -72,8 +56,6 @@ public final class CertCommand extends CommandGroup {
                 order = 1,
                 description = "Directory of ca.crt, ca.key and the new files. Default: certs.")
         Path directory;
-
-        @Mixin private ClientOptions options;
 
         /** Returns the name of the files without the extension. */
         abstract String fileName();
@@ -84,7 +66,7 @@ public final class CertCommand extends CommandGroup {
         abstract void checkOverwrite(Path file);
 
         @Override
-        public final Integer call() {
+        protected final ExitCode run(Output output) {
             Path certificateFile = directory.resolve(fileName() + ".crt");
             Path keyFile = directory.resolve(fileName() + ".key");
             Stream.of(certificateFile, keyFile)
@@ -100,33 +82,21 @@ public final class CertCommand extends CommandGroup {
                         "cannot write to directory " + directory + ": " + reason(e));
             }
             String expires = created.certificate().getNotAfter().toInstant().toString();
-            Output output = options.output();
-            if (output.isJson()) {
-                output.json(
-                        new CertificateJson(
-                                certificateFile.toString(),
-                                keyFile.toString(),
-                                created.toString(),
-                                expires));
-            } else {
-                output.line(
-                        "created %s and %s, valid until %s"
-                                .formatted(certificateFile, keyFile, expires));
-            }
-            output.finish();
-            return ExitCode.OK.number();
+
+            return output.result(
+                    new CertificateJson(
+                            certificateFile.toString(),
+                            keyFile.toString(),
+                            created.toString(),
+                            expires),
+                    "created %s and %s, valid until %s"
+                            .formatted(certificateFile, keyFile, expires));
         }
 
         private static String reason(IOException failure) {
-            return switch (failure) {
-                case AccessDeniedException unused -> "permission denied";
-                case FileAlreadyExistsException unused -> "it is not a directory";
-                default -> String.valueOf(failure.getMessage());
-            };
-        }
-
-        final ParameterException usage(String message) {
-            return new ParameterException(spec.commandLine(), message);
+            return failure instanceof FileAlreadyExistsException
+                    ? "it is not a directory"
+                    : Diagnostics.reason(failure);
         }
     }
 
@@ -135,14 +105,13 @@ public final class CertCommand extends CommandGroup {
             description = "Create a certificate authority (CA): ca.crt and ca.key.",
             footer = "%nca.key can issue any certificate. Keep it off the nodes.")
     static final class CreateCa extends Create {
+        @AtMost(36_500)
         @Option(
                 names = "--days",
                 paramLabel = "N",
-                defaultValue = "3650",
                 order = 2,
-                converter = Days.class,
                 description = "Lifetime in days, from 1 to 36500. Default: 3650.")
-        private int days;
+        private int days = 3_650;
 
         @Override
         String fileName() {
@@ -172,15 +141,14 @@ public final class CertCommand extends CommandGroup {
                         "Private key of the first certificate in ca.crt. Default: ca.key in --dir.")
         private @Nullable Path caKey;
 
+        @AtMost(36_500)
         @Option(
                 names = "--days",
                 paramLabel = "N",
-                defaultValue = "365",
                 order = 3,
-                converter = Days.class,
                 description =
                         "Lifetime in days, from 1 to 36500. It ends no later than the CA's. Default: 365.")
-        private int days;
+        private int days = 365;
 
         @Option(
                 names = "--overwrite",
@@ -255,10 +223,11 @@ public final class CertCommand extends CommandGroup {
         @Override
         String fileName() {
             if (!name.matches(NAME)) {
-                throw usage("--name \"" + name + "\" is invalid; " + NAME_RULE);
+                throw new UsageException("--name \"" + name + "\" is invalid; " + NAME_RULE);
             }
             if (name.equalsIgnoreCase(CA) || name.startsWith(CLIENT_PREFIX)) {
-                throw usage("--name \"" + name + "\" is reserved for another kind of certificate");
+                throw new UsageException(
+                        "--name \"" + name + "\" is reserved for another kind of certificate");
             }
             return name;
         }
@@ -269,7 +238,7 @@ public final class CertCommand extends CommandGroup {
                 return authority.issueNode(
                         Stream.concat(hosts.stream(), LOOPBACK.stream()).toList(), validity);
             } catch (IllegalArgumentException e) {
-                throw usage(String.valueOf(e.getMessage()));
+                throw new UsageException(String.valueOf(e.getMessage()));
             }
         }
     }
@@ -287,10 +256,10 @@ public final class CertCommand extends CommandGroup {
         @Override
         String fileName() {
             if (!user.matches(NAME)) {
-                throw usage("user name \"" + user + "\" is invalid; " + NAME_RULE);
+                throw new UsageException("user name \"" + user + "\" is invalid; " + NAME_RULE);
             }
             if (user.equals(CertificateAuthority.NODE_NAME)) {
-                throw usage(
+                throw new UsageException(
                         "user name \"node\" is reserved for node certificates; use create-node");
             }
             return CLIENT_PREFIX + user;

@@ -3,6 +3,7 @@ package io.flaredb.cli.tls;
 import io.flaredb.cli.command.TlsOptions;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.UsageException;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
@@ -13,7 +14,6 @@ import io.flaredb.rpc.connection.TlsHandshakeCheck;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.grpc.ChannelCredentials;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -21,7 +21,6 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /**
@@ -85,7 +84,7 @@ public final class SecurityOptions {
      *
      * @param listen every address on which the process listens
      * @param advertised every address at which other servers connect to this process
-     * @throws ParameterException if the options are incomplete or unsafe
+     * @throws UsageException if the options are incomplete or unsafe
      * @throws CommandException if a file is unusable
      */
     public void check(List<HostAndPort> listen, List<HostAndPort> advertised) {
@@ -100,7 +99,7 @@ public final class SecurityOptions {
             throw TlsOptions.incomplete(mixee, "a server with TLS");
         }
         if (insecure) {
-            throw usage(
+            throw new UsageException(
                     "--insecure has no effect with TLS; remove either it or the --tls-* options");
         }
         accessControl = AccessControl.enabled(Set.copyOf(nodeNames()), clock);
@@ -134,7 +133,7 @@ public final class SecurityOptions {
             throw new CommandException(
                     ExitCode.FAILED, "cannot listen on " + address + ": unknown host");
         }
-        throw usage(
+        throw new UsageException(
                 "listen address %s is not a loopback address, so it requires TLS and authentication; set --tls-ca, --tls-cert and --tls-key (see 'flaredb cert'), or add --insecure to give every host that can connect full access"
                         .formatted(address));
     }
@@ -175,30 +174,10 @@ public final class SecurityOptions {
         return environment;
     }
 
-    /** Returns these options as arguments for a child process. */
-    public List<String> arguments() {
-        List<String> arguments = new ArrayList<>();
-        for (String option : List.of(TlsOptions.CA, TlsOptions.CERT, TlsOptions.KEY)) {
-            Path file = TlsOptions.find(mixee, option);
-            if (file != null) {
-                arguments.add(option + "=" + file);
-            }
-        }
-        nodeNames().forEach(name -> arguments.add("--tls-node-names=" + name));
-        if (insecure) {
-            arguments.add("--insecure");
-        }
-        return arguments;
-    }
-
     /** Omits empty names, which would match every certificate without a common name. */
     private List<String> nodeNames() {
         return nodeNames == null
                 ? List.of()
                 : nodeNames.stream().map(String::strip).filter(name -> !name.isEmpty()).toList();
-    }
-
-    private ParameterException usage(String message) {
-        return new ParameterException(mixee.commandLine(), message);
     }
 }

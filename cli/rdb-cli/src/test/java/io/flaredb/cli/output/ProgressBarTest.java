@@ -61,7 +61,7 @@ class ProgressBarTest {
         return new ProgressBar(
                 new PrintStream(printed, true, UTF_8),
                 "",
-                ProgressBar::formatBytes,
+                Table::size,
                 terminal,
                 () -> seconds * 1_000_000_000);
     }

@@ -8,9 +8,10 @@ import org.junit.jupiter.api.Test;
 class TableTest {
     @Test
     void alignsColumnsWithoutTrailingSpaces() {
-        Table table = new Table("STORE", "STATE");
-        table.add(List.of("1", "up"));
-        table.add(List.of("1234567", "disconnected"));
+        Table<Integer> table =
+                new Table<>(List.of(1, 1234567))
+                        .column("STORE", id -> id)
+                        .column("STATE", id -> id == 1 ? "up" : "disconnected");
         assertThat(table.lines())
                 .containsExactly("STORE    STATE", "1        up", "1234567  disconnected");
     }

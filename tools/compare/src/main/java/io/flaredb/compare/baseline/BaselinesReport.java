@@ -7,6 +7,7 @@ import io.flaredb.compare.baseline.BaselineRunner.Measured;
 import java.util.List;
 import java.util.Locale;
 import java.util.OptionalDouble;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,25 +22,20 @@ record BaselinesReport(List<Measured> baselines, List<LoadResult> clusterResults
     }
 
     /** Returns a table with one row per baseline. */
-    Table table() {
-        Table table =
-                new Table("BASELINE", "IN FLIGHT", "PER SECOND", "P50 MS", "P99 MS", "FLAREDB");
-        for (Measured each : baselines) {
-            LoadResult result = each.result();
-            List<String> shares =
-                    comparableTo(each).stream()
-                            .map(clusterResult -> share(clusterResult, result))
-                            .toList();
-            table.add(
-                    List.of(
-                            each.baseline().title(),
-                            Integer.toString(result.options().inFlight()),
-                            BenchTable.whole(result.perSecond()),
-                            BenchTable.millis(result.latencies().p50()),
-                            BenchTable.millis(result.latencies().p99()),
-                            String.join(", ", shares)));
-        }
-        return table;
+    Table<Measured> table() {
+        return new Table<>(baselines)
+                .column("BASELINE", each -> each.baseline().title())
+                .column("IN FLIGHT", each -> each.result().options().inFlight())
+                .column("PER SECOND", each -> BenchTable.whole(each.result().perSecond()))
+                .column("P50 MS", each -> BenchTable.millis(each.result().latencies().p50()))
+                .column("P99 MS", each -> BenchTable.millis(each.result().latencies().p99()))
+                .column("FLAREDB", this::shares);
+    }
+
+    private String shares(Measured baseline) {
+        return comparableTo(baseline).stream()
+                .map(clusterResult -> share(clusterResult, baseline.result()))
+                .collect(Collectors.joining(", "));
     }
 
     private static String share(LoadResult clusterResult, LoadResult baseline) {
