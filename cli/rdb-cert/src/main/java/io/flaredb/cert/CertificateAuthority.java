@@ -82,13 +82,7 @@ public final class CertificateAuthority {
             KeyPair keys = generateKeys();
             X500Name name = name("FlareDB CA %08x".formatted(RANDOM.nextInt()));
             X509v3CertificateBuilder builder =
-                    builder(name, name, keys, validity)
-                            .addExtension(
-                                    Extension.basicConstraints, true, new BasicConstraints(true))
-                            .addExtension(
-                                    Extension.keyUsage,
-                                    true,
-                                    new KeyUsage(KeyUsage.keyCertSign | KeyUsage.cRLSign));
+                    builder(name, name, keys, validity, /* isCa= */ true);
             return new CertificateAuthority(
                     new CertifiedKey(List.of(sign(builder, keys.getPrivate())), keys.getPrivate()));
         } catch (GeneralSecurityException | IOException | OperatorCreationException e) {
@@ -137,13 +131,7 @@ public final class CertificateAuthority {
             X500Name issuerName =
                     X500Name.getInstance(issuer.getSubjectX500Principal().getEncoded());
             X509v3CertificateBuilder builder =
-                    builder(issuerName, name(commonName), keys, validity)
-                            .addExtension(
-                                    Extension.basicConstraints, true, new BasicConstraints(false))
-                            .addExtension(
-                                    Extension.keyUsage,
-                                    true,
-                                    new KeyUsage(KeyUsage.digitalSignature))
+                    builder(issuerName, name(commonName), keys, validity, /* isCa= */ false)
                             .addExtension(
                                     Extension.extendedKeyUsage,
                                     false,
@@ -198,8 +186,9 @@ public final class CertificateAuthority {
     }
 
     private static X509v3CertificateBuilder builder(
-            X500Name issuer, X500Name subject, KeyPair keys, Validity validity)
+            X500Name issuer, X500Name subject, KeyPair keys, Validity validity, boolean isCa)
             throws GeneralSecurityException, IOException {
+        int usage = isCa ? KeyUsage.keyCertSign | KeyUsage.cRLSign : KeyUsage.digitalSignature;
         return new JcaX509v3CertificateBuilder(
                         issuer,
                         new BigInteger(126, RANDOM).setBit(126),
@@ -210,7 +199,9 @@ public final class CertificateAuthority {
                 .addExtension(
                         Extension.subjectKeyIdentifier,
                         false,
-                        new JcaX509ExtensionUtils().createSubjectKeyIdentifier(keys.getPublic()));
+                        new JcaX509ExtensionUtils().createSubjectKeyIdentifier(keys.getPublic()))
+                .addExtension(Extension.basicConstraints, true, new BasicConstraints(isCa))
+                .addExtension(Extension.keyUsage, true, new KeyUsage(usage));
     }
 
     private static X509Certificate sign(X509v3CertificateBuilder builder, PrivateKey key)

@@ -2,6 +2,7 @@ package io.flaredb.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.config.ConfigKey;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -46,7 +47,7 @@ class ConfigReferenceTest {
     private static String table() {
         Map<String, Map<List<String>, StringJoiner>> commandsByRow = new TreeMap<>();
         for (Class<?> type : Subcommands.servers()) {
-            CommandSpec command = new CommandLine(type).getCommandSpec();
+            CommandSpec command = Converters.install(new CommandLine(type)).getCommandSpec();
             for (ConfigKey key : ConfigKey.of(command)) {
                 commandsByRow
                         .computeIfAbsent(key.name(), unused -> new LinkedHashMap<>())

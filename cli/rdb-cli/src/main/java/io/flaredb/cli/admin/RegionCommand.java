@@ -66,7 +66,7 @@ public final class RegionCommand extends CommandGroup {
         private @Nullable SortColumn sort;
 
         @AtMost(1_000_000)
-        @Option(names = "--limit", paramLabel = "N", description = "List only the first N regions.")
+        @Option(names = "--limit", description = "List only the first N regions.")
         private int limit = Integer.MAX_VALUE;
 
         @Override

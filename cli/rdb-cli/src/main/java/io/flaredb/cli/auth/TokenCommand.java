@@ -45,7 +45,6 @@ final class TokenCommand extends CommandGroup {
         @Between(min = "1s", max = "3650d")
         @Option(
                 names = "--ttl",
-                paramLabel = "DURATION",
                 description =
                         "The token's lifetime, from 1s to 3650d. Units: s, m, h, d. Default: the token does not expire.")
         private @Nullable Duration ttl;

@@ -83,7 +83,6 @@ public final class BackupCommand extends CommandGroup {
         @Between(min = "1KiB", max = "1024GiB")
         @Option(
                 names = "--rate-limit",
-                paramLabel = "SIZE",
                 description = "Read at most this much per second. Default: 128MiB.")
         private long rateLimit = BackupOptions.DEFAULT.rateLimit();
 

@@ -28,7 +28,7 @@ final class BenchExpiryCommand extends ClientCommand {
     private static final Duration MAX_DELAY = Duration.ofMinutes(10);
 
     @AtMost(100_000_000)
-    @Option(names = "--keys", paramLabel = "N", description = "Number of keys. Default: 100000.")
+    @Option(names = "--keys", description = "Number of keys. Default: 100000.")
     private int keys = 100_000;
 
     @Option(

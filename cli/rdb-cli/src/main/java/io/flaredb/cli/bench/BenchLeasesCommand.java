@@ -25,7 +25,7 @@ import picocli.CommandLine.Option;
                         + " lease is lost. The leases expire afterwards.")
 final class BenchLeasesCommand extends ClientCommand {
     @AtMost(1_000_000)
-    @Option(names = "--leases", paramLabel = "N", description = "Number of leases. Default: 10000.")
+    @Option(names = "--leases", description = "Number of leases. Default: 10000.")
     private int count = 10_000;
 
     @Option(
@@ -37,7 +37,6 @@ final class BenchLeasesCommand extends ClientCommand {
     @AtMost(86_400)
     @Option(
             names = "--seconds",
-            paramLabel = "N",
             description = "Measurement time in seconds, from 1 to 86400. Default: 30.")
     private int seconds = 30;
 

@@ -21,7 +21,6 @@ public final class BenchLoadOptions {
     @AtMost(65_536)
     @Option(
             names = "--in-flight",
-            paramLabel = "N",
             split = ",",
             defaultValue = "1,64,256",
             description =
@@ -32,7 +31,6 @@ public final class BenchLoadOptions {
     @AtMost(86_400)
     @Option(
             names = "--seconds",
-            paramLabel = "N",
             description = "Measurement time per load in seconds, from 1 to 86400. Default: 10.")
     private int seconds = 10;
 

@@ -63,7 +63,6 @@ final class BenchRunCommand extends ClientCommand {
     @AtMost(10_000)
     @Option(
             names = "--clients",
-            paramLabel = "N",
             description =
                     "Number of clients that share the operations in flight, from 1 to 10000. Each"
                             + " has its own connections and session. With several clients, --in-flight"
@@ -75,7 +74,6 @@ final class BenchRunCommand extends ClientCommand {
     @AtMost(10_000_000)
     @Option(
             names = "--rate",
-            paramLabel = "N",
             description =
                     "Start this many operations per second (open loop), and measure latency from"
                             + " each scheduled start. Default: start an operation when another"
@@ -85,7 +83,6 @@ final class BenchRunCommand extends ClientCommand {
     @AtMost(100_000_000)
     @Option(
             names = "--keys",
-            paramLabel = "N",
             description =
                     "Number of keys, up to 100000000. Default: 100000, or fewer if their values"
                             + " would exceed 1 GiB.")
@@ -94,14 +91,12 @@ final class BenchRunCommand extends ClientCommand {
     @AtMost(999_999)
     @Option(
             names = "--contended-keys",
-            paramLabel = "N",
             description = "Number of keys for cas-contended, up to 999999. Default: 16.")
     private int contendedKeys = 16;
 
     @AtMost(100_000)
     @Option(
             names = "--watchers",
-            paramLabel = "N",
             description =
                     "Number of watchers for watch-fanout, up to 100000. Each operation delivers one"
                             + " event to every watcher. Default: 1000.")
@@ -110,7 +105,6 @@ final class BenchRunCommand extends ClientCommand {
     @AtMost(100)
     @Option(
             names = "--runs",
-            paramLabel = "N",
             description =
                     "Number of rounds over all loads, from 1 to 100. The table shows the median."
                             + " Default: 1.")

@@ -20,16 +20,12 @@ import picocli.CommandLine.Option;
         description = "Measure timestamps per second. Each call requests one timestamp.")
 final class BenchTsoCommand extends ClientCommand {
     @AtMost(65_536)
-    @Option(
-            names = "--in-flight",
-            paramLabel = "N",
-            description = "Number of concurrent calls. Default: 1024.")
+    @Option(names = "--in-flight", description = "Number of concurrent calls. Default: 1024.")
     private int inFlight = 1_024;
 
     @AtMost(86_400)
     @Option(
             names = "--seconds",
-            paramLabel = "N",
             description = "Measurement time in seconds, from 1 to 86400. Default: 10.")
     private int seconds = 10;
 

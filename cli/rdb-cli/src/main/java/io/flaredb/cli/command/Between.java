@@ -7,7 +7,8 @@ import java.lang.annotation.Target;
 
 /**
  * Limits a {@code Duration}, or a size in a {@code long}, to a range. The bounds are inclusive, and
- * have the syntax of the command line. A duration may be given in days if {@link #max} is.
+ * have the syntax of the command line. A duration may be given in days if {@link #max} is. An
+ * option's label is DURATION or SIZE by default.
  */
 @Retention(RetentionPolicy.RUNTIME)
 @Target(ElementType.FIELD)

@@ -1,5 +1,6 @@
 package io.flaredb.cli.command;
 
+import com.google.common.primitives.Primitives;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.OutputFormat;
@@ -67,11 +68,24 @@ public final class Converters {
         }
         if (argument instanceof OptionSpec option) {
             return option.toBuilder()
+                    .paramLabel(labelOf(option))
                     .converters(converter)
                     .completionCandidates(converter instanceof Choice<?> names ? names : null)
                     .build();
         }
         return ((PositionalParamSpec) argument).toBuilder().converters(converter).build();
+    }
+
+    /** Replaces picocli's default label, which is the field's name in angle brackets. */
+    private static String labelOf(OptionSpec option) {
+        if (!option.paramLabel().startsWith("<")) {
+            return option.paramLabel();
+        }
+        Class<?> type = option.auxiliaryTypes()[0];
+        if (type == Duration.class) {
+            return "DURATION";
+        }
+        return Primitives.wrap(type) == Long.class ? "SIZE" : "N";
     }
 
     /** Returns null if the argument names its converter, or if its type determines it. */

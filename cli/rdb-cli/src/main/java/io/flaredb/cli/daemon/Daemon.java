@@ -1,5 +1,6 @@
 package io.flaredb.cli.daemon;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.cli.logging.ServerLog;
 import io.flaredb.cli.output.CliEnvironment;
@@ -11,7 +12,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -140,8 +140,8 @@ public final class Daemon {
         }
         ExitCode code = failure == null ? ExitCode.OK : ExitCode.FAILED;
         // Start the watchdog first: writing to stderr blocks if its reader has stalled.
-        Thread halt =
-                haltAfter(failure == null ? CLOSE_TIMEOUT : CLOSE_TIMEOUT_AFTER_FAILURE, code);
+        CountDownLatch closed = new CountDownLatch(1);
+        haltUnless(closed, failure == null ? CLOSE_TIMEOUT : CLOSE_TIMEOUT_AFTER_FAILURE, code);
         try {
             if (failure != null) {
                 LOG.debug("fatal error", failure);
@@ -152,9 +152,7 @@ public final class Daemon {
             }
             servers.close().run();
         } finally {
-            if (halt != null) {
-                halt.interrupt();
-            }
+            closed.countDown();
         }
         if (failure == null) {
             LOG.info("stopped");
@@ -165,29 +163,18 @@ public final class Daemon {
     /**
      * Starts a watchdog that halts the JVM if closing hangs, for example on a stalled disk. Halting
      * loses no acknowledged write, because the Raft log is durable.
-     *
-     * @return the thread to interrupt after closing, or null if no thread could be created
      */
-    private static @Nullable Thread haltAfter(Duration timeout, ExitCode code) {
+    private static void haltUnless(CountDownLatch closed, Duration timeout, ExitCode code) {
+        Runnable watchdog =
+                () -> {
+                    if (!Uninterruptibles.awaitUninterruptibly(closed, timeout)) {
+                        Runtime.getRuntime().halt(code.number());
+                    }
+                };
         try {
-            return Thread.ofPlatform()
-                    .daemon()
-                    .name("halt")
-                    .start(() -> waitAndHalt(timeout, code));
+            Thread.ofPlatform().daemon().name("halt").start(watchdog);
         } catch (OutOfMemoryError e) {
             LOG.warn("cannot start the shutdown watchdog: {}", e.getMessage());
-            return null;
-        }
-    }
-
-    private static void waitAndHalt(Duration timeout, ExitCode code) {
-        long deadlineNanos = System.nanoTime() + timeout.toNanos();
-        while (!Thread.currentThread().isInterrupted()) { // interrupted after closing
-            long remainingNanos = deadlineNanos - System.nanoTime();
-            if (remainingNanos <= 0) {
-                Runtime.getRuntime().halt(code.number());
-            }
-            LockSupport.parkNanos(remainingNanos);
         }
     }
 

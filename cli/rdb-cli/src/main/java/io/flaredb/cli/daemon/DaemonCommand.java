@@ -67,7 +67,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
     @AtMost(1_000_000)
     @Option(
             names = "--max-connections",
-            paramLabel = "N",
             order = 98,
             description =
                     "Maximum number of client connections per server, from 1 to 1000000. Connections"

@@ -3,6 +3,7 @@ package io.flaredb.cli.daemon;
 import io.flaredb.cli.output.ExitCode;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,9 +47,7 @@ public final class ParentProcessMonitor {
 
     private static void exitOnEndOfInput(InputStream in) {
         try {
-            while (in.read() >= 0) {
-                // The parent sends no data; only the end of the stream matters.
-            }
+            in.transferTo(OutputStream.nullOutputStream()); // only the end of the stream matters
         } catch (IOException e) {
             LOG.debug("cannot read stdin; treating it as closed", e);
         }

@@ -27,7 +27,6 @@ public final class ReplicationOptions {
     @Between(min = "100ms", max = "60s")
     @Option(
             names = "--election-timeout",
-            paramLabel = "DURATION",
             defaultValue = "1s",
             description =
                     "Time without a heartbeat from the leader before followers start an election,"
@@ -37,7 +36,6 @@ public final class ReplicationOptions {
     @Between(min = "1s", max = "1440m")
     @Option(
             names = "--session-ttl",
-            paramLabel = "DURATION",
             defaultValue = "10m",
             description =
                     "How long the deduplication records of an idle client session are retained,"
@@ -49,7 +47,6 @@ public final class ReplicationOptions {
     @AtMost(1_000_000_000)
     @Option(
             names = "--snapshot-count",
-            paramLabel = "N",
             defaultValue = "100000",
             description =
                     "Number of Raft log entries that triggers compaction of a region's log, from 1"
@@ -60,7 +57,6 @@ public final class ReplicationOptions {
     @Between(min = "1s", max = "720h")
     @Option(
             names = "--consistency-check-period",
-            paramLabel = "DURATION",
             defaultValue = "24h",
             description =
                     "How often each replica is compared with the other replicas of its region, from"

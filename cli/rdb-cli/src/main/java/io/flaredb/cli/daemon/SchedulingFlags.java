@@ -10,7 +10,6 @@ public final class SchedulingFlags {
     @Between(min = "3s", max = "1440m")
     @Option(
             names = "--max-store-down-time",
-            paramLabel = "DURATION",
             defaultValue = "5m",
             description =
                     "Time without a heartbeat after which a store is down and its replicas are rebuilt on other stores, from 3s to 1440m. Use the same value on all PD members. Default: 5m.")
@@ -19,7 +18,6 @@ public final class SchedulingFlags {
     @Between(min = "64KiB", max = "1024GiB")
     @Option(
             names = "--region-max-size",
-            paramLabel = "SIZE",
             defaultValue = "1GiB",
             description =
                     "Size above which a region is split, from 64KiB to 1024GiB. Use the same value on all PD members; 'config set' overrides it. Default: 1GiB.")
@@ -28,7 +26,6 @@ public final class SchedulingFlags {
     @Between(min = "1s", max = "1440m")
     @Option(
             names = "--region-merge-delay",
-            paramLabel = "DURATION",
             defaultValue = "10m",
             description =
                     "Time after a split before a small region is merged, from 1s to 1440m. Use the same value on all PD members; 'config set' overrides it. Default: 10m.")

@@ -42,7 +42,6 @@ public final class ServerCommand extends DaemonCommand {
     @AtMost(7)
     @Option(
             names = "--initial-replicas",
-            paramLabel = "N",
             defaultValue = "1",
             description =
                     "Number of replicas per region in a new cluster, from 1 to 7. The cluster"

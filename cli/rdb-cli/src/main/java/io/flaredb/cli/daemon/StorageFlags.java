@@ -12,7 +12,6 @@ public final class StorageFlags {
     @Between(min = "1MiB", max = "1024GiB")
     @Option(
             names = "--block-cache-size",
-            paramLabel = "SIZE",
             description =
                     "Size of the RocksDB block cache, from 1MiB to 1024GiB. Default: 128MiB;"
                             + SMALL_MACHINES)
@@ -21,7 +20,6 @@ public final class StorageFlags {
     @Between(min = "1MiB", max = "1024GiB", orZero = true)
     @Option(
             names = "--row-cache-size",
-            paramLabel = "SIZE",
             description =
                     "Size of the cache of recently read small entries, from 1MiB to 1024GiB; 0"
                             + " disables it. Default: 64MiB;"
@@ -31,7 +29,6 @@ public final class StorageFlags {
     @Between(min = "64KiB", max = "4GiB")
     @Option(
             names = "--write-buffer-size",
-            paramLabel = "SIZE",
             description =
                     "Size of each column family's memtable, from 64KiB to 4GiB. Up to three times"
                             + " as much is used when flushes fall behind. Default: 32MiB;"

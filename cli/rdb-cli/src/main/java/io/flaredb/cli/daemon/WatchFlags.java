@@ -11,7 +11,6 @@ public final class WatchFlags {
     @Between(min = "64KiB", max = "1024GiB")
     @Option(
             names = "--watch-history-size",
-            paramLabel = "SIZE",
             defaultValue = "1GiB",
             description =
                     "Maximum size of the changes that the store keeps on disk for watches, from"
@@ -22,7 +21,6 @@ public final class WatchFlags {
     @Between(min = "1s", max = "8760h")
     @Option(
             names = "--watch-history-age",
-            paramLabel = "DURATION",
             defaultValue = "1h",
             description =
                     "How long the store keeps changes for watches, from 1s to 8760h. A watcher"
@@ -32,7 +30,6 @@ public final class WatchFlags {
     @AtMost(1_000_000)
     @Option(
             names = "--max-watches",
-            paramLabel = "N",
             defaultValue = "40000",
             description =
                     "Maximum number of watches on the store, from 1 to 1000000. A watch counts once"

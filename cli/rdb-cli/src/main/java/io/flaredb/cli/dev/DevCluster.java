@@ -1,5 +1,6 @@
 package io.flaredb.cli.dev;
 
+import io.flaredb.cli.command.Waits;
 import io.flaredb.cli.config.ConfigKey;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.daemon.ParentProcessMonitor;
@@ -17,8 +18,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Function;
@@ -108,22 +107,12 @@ final class DevCluster implements AutoCloseable {
         CompletableFuture.allOf(steps.toArray(CompletableFuture[]::new))
                 .thenRun(() -> all.complete(null));
         try {
-            awaitReady(all);
-        } finally {
-            initThread.shutdownNow();
-        }
-    }
-
-    private static void awaitReady(CompletableFuture<?> ready) {
-        try {
-            ready.get();
-        } catch (ExecutionException e) {
-            throw e.getCause() instanceof CommandException failure
-                    ? failure
-                    : new CompletionException(e.getCause());
+            Waits.await(all);
         } catch (InterruptedException e) {
             // The interrupt flag stays cleared, so that the caller can wait for the processes.
             throw new CancellationException("interrupted while the processes were starting");
+        } finally {
+            initThread.shutdownNow();
         }
     }
 

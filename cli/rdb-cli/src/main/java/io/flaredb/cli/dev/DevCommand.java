@@ -54,7 +54,6 @@ public final class DevCommand extends DaemonCommand {
     @AtMost(MAX_NODES)
     @Option(
             names = "--nodes",
-            paramLabel = "N",
             defaultValue = "1",
             description =
                     "Number of nodes, from 1 to 7. With more than one, each runs as a separate process, on consecutive ports from 2379 by default, and each region has up to 3 replicas. Default: 1.")

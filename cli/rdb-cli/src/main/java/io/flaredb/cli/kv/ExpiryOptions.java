@@ -15,7 +15,6 @@ class ExpiryOptions {
     @Between(min = "1ms", max = "3650d")
     @Option(
             names = "--ttl",
-            paramLabel = "DURATION",
             description =
                     "Delete the key after this time, from 1ms to 3650d. Units: ms, s, m, h, d. Default: the key keeps its deadline or lease.")
     private @Nullable Duration ttl;
@@ -59,7 +58,6 @@ class ExpiryOptions {
         @Between(min = "1ms", max = "3650d")
         @Option(
                 names = "--ttl-if-created",
-                paramLabel = "DURATION",
                 description = "Like --ttl, but only if the write creates the key.")
         private @Nullable Duration ttlIfCreated;
 

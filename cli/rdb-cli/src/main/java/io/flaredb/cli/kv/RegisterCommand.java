@@ -35,7 +35,6 @@ public final class RegisterCommand extends ClientCommand {
     @Between(min = "1s", max = "3650d")
     @Option(
             names = "--ttl",
-            paramLabel = "DURATION",
             description = "How long the key outlives a crash of this process. Default: 10s.")
     private Duration ttl = Recipes.DEFAULT_TTL;
 

@@ -15,10 +15,7 @@ final class ScanArguments {
     @Mixin private RangeOptions range;
 
     @AtMost(Integer.MAX_VALUE)
-    @Option(
-            names = "--limit",
-            paramLabel = "N",
-            description = "Print at most N entries. Default: no limit.")
+    @Option(names = "--limit", description = "Print at most N entries. Default: no limit.")
     private @Nullable Integer limit;
 
     @Option(

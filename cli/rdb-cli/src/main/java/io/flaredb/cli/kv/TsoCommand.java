@@ -17,10 +17,7 @@ import picocli.CommandLine.Option;
         description = "Allocate timestamps that are unique and increasing across the cluster.")
 public final class TsoCommand extends ClientCommand {
     @AtMost(Tso.MAX_COUNT)
-    @Option(
-            names = "--count",
-            paramLabel = "N",
-            description = "Number of timestamps, from 1 to 262144. Default: 1.")
+    @Option(names = "--count", description = "Number of timestamps, from 1 to 262144. Default: 1.")
     private int count = 1;
 
     record TimestampsJson(Uint64 first, Uint64 last, int count) {}

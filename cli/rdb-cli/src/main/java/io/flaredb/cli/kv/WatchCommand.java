@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Waits;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
@@ -16,7 +17,6 @@ import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -64,10 +64,7 @@ public final class WatchCommand extends ClientCommand {
     private @Nullable String cursor;
 
     @AtMost(Integer.MAX_VALUE)
-    @Option(
-            names = "--count",
-            paramLabel = "N",
-            description = "Exit after N events. Default: no limit.")
+    @Option(names = "--count", description = "Exit after N events. Default: no limit.")
     private @Nullable Integer count;
 
     record PutJson(String type, Bytes key, Uint64 version, Bytes value, String cursor) {}
@@ -81,16 +78,11 @@ public final class WatchCommand extends ClientCommand {
         Printer printer = new Printer(output);
         try (Watch ignored = start(db, printer)) {
             printer.announce();
-            printer.finished.get();
+            Waits.await(printer.finished);
             return ExitCode.OK;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return ExitCode.OK;
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof Error error) {
-                throw error;
-            }
-            throw (RuntimeException) e.getCause();
         }
     }
 

@@ -13,10 +13,7 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -34,7 +31,6 @@ abstract class ContenderCommand extends ClientCommand {
     @Between(min = "1s", max = "3650d")
     @Option(
             names = "--ttl",
-            paramLabel = "DURATION",
             description =
                     "How long NAME stays taken if this process crashes or loses its connection."
                             + " Default: 10s.")
@@ -43,7 +39,6 @@ abstract class ContenderCommand extends ClientCommand {
     @Between(min = "0s", max = "1440m", orZero = true)
     @Option(
             names = "--wait",
-            paramLabel = "DURATION",
             description =
                     "Exit with 3 if NAME is not free within this time; 0 does not wait. Default:"
                             + " no limit.")
@@ -93,18 +88,5 @@ abstract class ContenderCommand extends ClientCommand {
         CompletableFuture<Void> lost = new CompletableFuture<>();
         held.onLost(() -> lost.complete(null));
         return lost;
-    }
-
-    /** Waits until a future completes or the time has passed. Rethrows the future's failure. */
-    static void await(CompletableFuture<?> future, Duration limit) throws InterruptedException {
-        try {
-            future.get(TimeUnit.NANOSECONDS.convert(limit), TimeUnit.NANOSECONDS);
-        } catch (TimeoutException e) {
-            // The caller checks the state.
-        } catch (ExecutionException e) {
-            throw e.getCause() instanceof RuntimeException cause
-                    ? cause
-                    : new IllegalStateException(e.getCause());
-        }
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.cli.lock;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.AtMost;
+import io.flaredb.cli.command.Waits;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -13,7 +14,6 @@ import io.flaredb.client.recipe.Election;
 import io.flaredb.client.recipe.ElectionListener;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.watch.Watch;
-import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -51,7 +51,6 @@ public final class ElectCommand extends ContenderCommand {
     @AtMost(Integer.MAX_VALUE)
     @Option(
             names = "--count",
-            paramLabel = "N",
             description = "With --observe, exit after N lines. Default: no limit.")
     private @Nullable Integer count;
 
@@ -78,7 +77,7 @@ public final class ElectCommand extends ContenderCommand {
         }
         try (Leadership leadership = won.get()) {
             print(Optional.of(new ElectedLeader(published, leadership.token())), output);
-            await(lossOf(leadership), ChronoUnit.FOREVER.getDuration());
+            Waits.await(lossOf(leadership));
         }
         throw new CommandException(ExitCode.LOCK_LOST, "the leadership of " + label + " was lost");
     }
@@ -105,7 +104,7 @@ public final class ElectCommand extends ContenderCommand {
                     }
                 };
         try (Watch ignored = election.observe(printer)) {
-            await(finished, ChronoUnit.FOREVER.getDuration());
+            Waits.await(finished);
         }
         return ExitCode.OK;
     }

@@ -1,6 +1,7 @@
 package io.flaredb.cli.lock;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Waits;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
@@ -147,7 +148,7 @@ public final class LockCommand extends ContenderCommand {
         try {
             Duration safe = held.remaining().minus(grace);
             while (safe.isPositive() && !ended.isDone()) {
-                await(ended, safe);
+                Waits.await(ended, safe);
                 safe = held.remaining().minus(grace);
             }
         } catch (InterruptedException e) {
@@ -174,9 +175,9 @@ public final class LockCommand extends ContenderCommand {
             process.terminate();
             CompletableFuture<?> exited = process.onExit();
             if (held.isHeld()) {
-                await(CompletableFuture.anyOf(exited, lost), grace);
+                Waits.await(CompletableFuture.anyOf(exited, lost), grace);
             } else {
-                await(exited, Collections.min(List.of(grace, GRACE_AFTER_LOSS)));
+                Waits.await(exited, Collections.min(List.of(grace, GRACE_AFTER_LOSS)));
             }
         } finally {
             process.kill();

@@ -32,7 +32,6 @@ public final class InitCommand extends OutputCommand {
     @AtMost(7)
     @Option(
             names = "--replicas",
-            paramLabel = "N",
             description = "Number of replicas per region, from 1 to 7. Default: 3.")
     private int replicas = DEFAULT_REPLICAS;
 

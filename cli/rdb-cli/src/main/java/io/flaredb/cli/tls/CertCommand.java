@@ -108,7 +108,6 @@ public final class CertCommand extends CommandGroup {
         @AtMost(36_500)
         @Option(
                 names = "--days",
-                paramLabel = "N",
                 order = 2,
                 description = "Lifetime in days, from 1 to 36500. Default: 3650.")
         private int days = 3_650;
@@ -144,7 +143,6 @@ public final class CertCommand extends CommandGroup {
         @AtMost(36_500)
         @Option(
                 names = "--days",
-                paramLabel = "N",
                 order = 3,
                 description =
                         "Lifetime in days, from 1 to 36500. It ends no later than the CA's. Default: 365.")
