@@ -124,11 +124,7 @@ public final class OutcomeUnknownException extends FlareDbException {
                                 new OutcomeUnknownException(
                                         "the outcome cannot be resolved: " + getMessage(), this));
         return ApplicationCode.continuation()
-                .completeOn(
-                        completionExecutor,
-                        lookup.exceptionallyCompose(error ->
-                                CompletableFuture.failedFuture(
-                                        inheritExecutor(Futures.unwrap(error)))));
+                .completeOn(completionExecutor, Futures.mapFailure(lookup, this::inheritExecutor));
     }
 
     /** A failed resolution can itself be resolved, and must use the same executor. */

@@ -3,23 +3,15 @@ package io.flaredb.embedded;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.admin.ActivitySample;
-import io.flaredb.client.admin.ClusterEvent;
-import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
-import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
@@ -31,18 +23,13 @@ import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.pd.AdvanceTsoRequest;
-import io.flaredb.proto.pd.AdvanceTsoResponse;
-import io.flaredb.proto.pd.RecordBackupResponse;
-import io.flaredb.proto.pd.SetRegionSettingRequest;
-import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestFailure;
+import io.grpc.MethodDescriptor;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -69,7 +56,7 @@ final class EmbeddedBackend implements Backend {
         this.node = node;
         this.fatal = fatal;
         this.retry = new RetryLoop(timer);
-        this.kv = new EmbeddedKvSender(node, fatal, retry);
+        this.kv = kv(RequestId.getDefaultInstance());
     }
 
     @Override
@@ -88,103 +75,37 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public AuthBackend auth() {
-        return new EmbeddedAuthBackend(this, driver.policyAdmin());
-    }
-
-    @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
-        return queryPd(deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
+        return fromMemory(
+                deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
     }
 
     @Override
-    public CompletableFuture<SetRegionSettingResponse> setRegionSetting(
-            SetRegionSettingRequest request, Deadline deadline) {
-        if (!request.hasProtectPrefix() && !request.hasUnprotectPrefix()) {
-            throw new RequestRejectedException(
-                    "this operation requires a cluster; an embedded store neither splits nor merges by itself");
-        }
-        return EmbeddedPdChange.run(
-                () -> {
-                    driver.setRegionSetting(
-                            request.toBuilder().setClusterId(driver.clusterId()).build());
-                    return SetRegionSettingResponse.getDefaultInstance();
-                },
-                "the setting may have been changed",
-                deadline);
+    public <Q, R> CompletableFuture<R> queryPd(
+            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return fromMemory(deadline, () -> new EmbeddedPd(pd, driver).query(method, request));
     }
 
     @Override
-    public CompletableFuture<AdvanceTsoResponse> advanceTso(
-            AdvanceTsoRequest request, Deadline deadline) {
-        return EmbeddedPdChange.run(
-                () ->
-                        driver.advanceTso(
-                                request.toBuilder().setClusterId(driver.clusterId()).build()),
-                "the timestamps may have been advanced",
-                deadline);
-    }
-
-    @Override
-    public CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline) {
-        return EmbeddedPdChange.run(
-                () -> driver.recordBackup(driver.clusterId()),
-                "the backup may have been recorded",
-                deadline);
+    public <Q, R> CompletableFuture<R> changePd(
+            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
+        return new EmbeddedPd(pd, driver).change(method, request, unknownOutcome, deadline);
     }
 
     @Override
     public CompletableFuture<Long> clusterId(Deadline deadline) {
-        return queryPd(deadline, driver::clusterId);
-    }
-
-    @Override
-    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
-        return queryPd(
-                deadline,
-                () ->
-                        List.of(
-                                new PdMemberInfo(
-                                        pd.memberId(),
-                                        pd.addresses().addressOf(pd.memberId()),
-                                        true,
-                                        PdMemberInfo.State.UP,
-                                        "",
-                                        Optional.of(
-                                                ClusterInfoMapper.version(
-                                                        pd.options().version())))));
-    }
-
-    @Override
-    public CompletableFuture<ClusterSettings> settings(Deadline deadline) {
-        return queryPd(deadline, () -> SchedulingMapper.settings(driver.scheduling().config()));
-    }
-
-    @Override
-    public CompletableFuture<List<ActivitySample>> activity(long afterMillis, Deadline deadline) {
-        return queryPd(deadline, () -> ClusterInfoMapper.activity(driver.activity(afterMillis)));
-    }
-
-    @Override
-    public CompletableFuture<List<ClusterEvent>> events(Deadline deadline) {
-        return queryPd(deadline, () -> ClusterInfoMapper.events(driver.events()));
-    }
-
-    @Override
-    public CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline) {
-        return queryPd(
-                deadline, () -> SchedulingMapper.schedulers(driver.scheduling().schedulers()));
+        return fromMemory(deadline, driver::clusterId);
     }
 
     @Override
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
-        return queryPd(
+        return fromMemory(
                 deadline, () -> driver.stores().stream().map(ClusterInfoMapper::store).toList());
     }
 
     @Override
     public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
-        return queryPd(
+        return fromMemory(
                 deadline,
                 () ->
                         driver.scanRegions(KeyRange.ALL, PlacementDriver.MAX_SCAN_REGIONS).stream()
@@ -242,7 +163,7 @@ final class EmbeddedBackend implements Backend {
     }
 
     /** Runs a query on the calling thread. The placement driver serves these from memory. */
-    <T> CompletableFuture<T> queryPd(Deadline deadline, Supplier<T> query) {
+    private <T> CompletableFuture<T> fromMemory(Deadline deadline, Supplier<T> query) {
         return retry.run(
                 deadline,
                 () -> {
@@ -276,29 +197,26 @@ final class EmbeddedBackend implements Backend {
 
     /** A region error is retryable, because a split or a merge causes one briefly. */
     private CompletableFuture<Long> confirmWritable(Bytes key) {
-        return Futures.started(() -> node.regionOf(key).confirmWritable())
-                .exceptionallyCompose(error ->
-                        CompletableFuture.failedFuture(
-                                Futures.unwrap(error) instanceof RegionException e
-                                        ? EmbeddedErrorMapper.ofRegionError(e.error())
-                                        : error));
+        return Futures.mapFailure(
+                Futures.started(() -> node.regionOf(key).confirmWritable()),
+                error ->
+                        error instanceof RegionException e
+                                ? EmbeddedErrorMapper.ofRegionError(e.error())
+                                : error);
     }
 
     @Override
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
         return stores(deadline)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
-                .thenCompose(unused ->
-                        node.compactor()
-                                .compact()
-                                .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
-                                .handle((result, error) -> {
-                                    if (error != null) {
-                                        throw compactionFailure(error, deadline);
-                                    }
-                                    return new CompactionResult(
-                                            storeId, result.bytesBefore(), result.bytesAfter());
-                                }));
+                .thenCompose(store ->
+                        Futures.mapFailure(
+                                node.compactor()
+                                        .compact()
+                                        .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS),
+                                error -> compactionFailure(error, deadline)))
+                .thenApply(result ->
+                        new CompactionResult(storeId, result.bytesBefore(), result.bytesAfter()));
     }
 
     private static RuntimeException compactionFailure(Throwable error, Deadline deadline) {

@@ -1,6 +1,7 @@
 package io.flaredb.embedded;
 
-import com.google.protobuf.ByteString;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.EmbeddedOptions;
@@ -177,26 +178,22 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                                 .formatted(
                                         dataDir, replicas, Long.toUnsignedString(region.getId())));
             }
-            if (bytes(region.getStartKey()).compareTo(covered) > 0) {
+            if (toBytes(region.getStartKey()).compareTo(covered) > 0) {
                 throw missingRegion(dataDir, covered);
             }
             if (region.getEndKey().isEmpty()) {
                 return;
             }
             // An interrupted split or merge leaves one region inside another.
-            covered = Collections.max(List.of(covered, bytes(region.getEndKey())));
+            covered = Collections.max(List.of(covered, toBytes(region.getEndKey())));
         }
         throw missingRegion(dataDir, covered);
     }
 
     private static List<Region> regionsByKey(Collection<Region> stored) {
         return stored.stream()
-                .sorted(Comparator.comparing(region -> bytes(region.getStartKey())))
+                .sorted(Comparator.comparing(region -> toBytes(region.getStartKey())))
                 .toList();
-    }
-
-    private static Bytes bytes(ByteString key) {
-        return Bytes.wrap(key.toByteArray());
     }
 
     private static RequestRejectedException missingRegion(Path dataDir, Bytes key) {

@@ -24,7 +24,6 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -41,7 +40,13 @@ import org.jspecify.annotations.Nullable;
  * empty request ID by default. A write that misses its deadline continues, and resolving it waits
  * for its response.
  */
-final class EmbeddedKvSender implements KvSender {
+record EmbeddedKvSender(
+        StoreNode node,
+        FatalErrorLatch fatal,
+        RetryLoop retry,
+        RequestId requestId,
+        boolean readsOnCallingThread)
+        implements KvSender {
     private record Context(boolean mayBlockCallingThread) implements RequestContext {
         static final Context BLOCKING = new Context(true);
         static final Context NON_BLOCKING = new Context(false);
@@ -50,29 +55,6 @@ final class EmbeddedKvSender implements KvSender {
         public CallerIdentity caller() {
             return CallerIdentity.EMBEDDED;
         }
-    }
-
-    private final StoreNode node;
-    private final FatalErrorLatch fatal;
-    private final RetryLoop retry;
-    private final RequestId requestId;
-    private final boolean readsOnCallingThread;
-
-    EmbeddedKvSender(StoreNode node, FatalErrorLatch fatal, RetryLoop retry) {
-        this(node, fatal, retry, RequestId.getDefaultInstance(), false);
-    }
-
-    EmbeddedKvSender(
-            StoreNode node,
-            FatalErrorLatch fatal,
-            RetryLoop retry,
-            RequestId requestId,
-            boolean readsOnCallingThread) {
-        this.node = node;
-        this.fatal = fatal;
-        this.retry = retry;
-        this.requestId = requestId;
-        this.readsOnCallingThread = readsOnCallingThread;
     }
 
     @Override
@@ -177,14 +159,11 @@ final class EmbeddedKvSender implements KvSender {
                                         CompletableFuture::failedFuture)));
     }
 
-    private static <T extends @Nullable Object> CompletableFuture<T> withTimeout(
+    static <T extends @Nullable Object> CompletableFuture<T> withTimeout(
             CompletableFuture<T> future, Deadline deadline, Supplier<RuntimeException> onTimeout) {
-        return future.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
-                .exceptionally(error -> {
-                    throw error instanceof TimeoutException
-                            ? onTimeout.get()
-                            : new CompletionException(Futures.unwrap(error));
-                });
+        return Futures.mapFailure(
+                future.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS),
+                error -> error instanceof TimeoutException ? onTimeout.get() : error);
     }
 
     private <Q, R, T extends @Nullable Object> CompletableFuture<T> execute(

@@ -16,22 +16,11 @@ import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchSink;
 import io.flaredb.server.watch.WatchStream;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
 /** Opens watch streams on the {@link WatchHandler} of an embedded store. Thread-safe. */
-final class EmbeddedWatchTransport implements WatchTransport {
-    private final WatchHandler handler;
-    private final KvSender kv;
-    private final RetryLoop retry;
-
-    EmbeddedWatchTransport(WatchHandler handler, KvSender kv, RetryLoop retry) {
-        this.handler = handler;
-        this.kv = kv;
-        this.retry = retry;
-    }
+record EmbeddedWatchTransport(WatchHandler handler, KvSender kv, RetryLoop retry)
+        implements WatchTransport {
 
     @Override
     public CompletableFuture<RegionStream> open(
@@ -50,16 +39,13 @@ final class EmbeddedWatchTransport implements WatchTransport {
         CompletableFuture<WatchRegionResponse> first = responses.next();
         WatchStream stream =
                 handler.open(request, CallerIdentity.EMBEDDED, new QueueSink(responses));
-        return first.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
-                .handle((response, error) -> {
-                    if (error == null) {
-                        return new LocalStream(region, response, responses, stream);
-                    }
-                    stream.cancel();
-                    throw error instanceof TimeoutException
-                            ? EmbeddedErrorMapper.readTimedOut()
-                            : new CompletionException(error);
-                });
+        first.whenComplete((response, error) -> {
+            if (error != null) {
+                stream.cancel();
+            }
+        });
+        return EmbeddedKvSender.withTimeout(first, deadline, EmbeddedErrorMapper::readTimedOut)
+                .thenApply(response -> new LocalStream(region, response, responses, stream));
     }
 
     private record LocalStream(

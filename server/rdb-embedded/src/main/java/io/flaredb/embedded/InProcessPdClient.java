@@ -80,15 +80,13 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
             return request.get();
         } catch (PlacementDriverException e) {
             String message = String.valueOf(e.getMessage());
-            throw switch (e) {
-                case PlacementDriverException.Unavailable unused ->
-                        PdException.unreachable(message, e);
-                case PlacementDriverException.NotLeader unused ->
-                        PdException.unreachable(message, e);
-                case PlacementDriverException.AddressTaken unused ->
-                        PdException.addressTaken(message, e);
-                default -> PdException.rejected(message, e);
-            };
+            if (e instanceof PlacementDriverException.Unavailable
+                    || e instanceof PlacementDriverException.NotLeader) {
+                throw PdException.unreachable(message, e);
+            }
+            throw e instanceof PlacementDriverException.AddressTaken
+                    ? PdException.addressTaken(message, e)
+                    : PdException.rejected(message, e);
         }
     }
 }

@@ -299,8 +299,7 @@ public final class PdLocator {
                     () -> joined.completeExceptionally(transport.noResponse(address)));
             return joined;
         }
-        CompletableFuture.completedFuture(address)
-                .thenCompose(target -> transport.clusterInfo(target, timeoutNanos))
+        Futures.started(() -> transport.clusterInfo(address, timeoutNanos))
                 .whenComplete((info, error) -> {
                     synchronized (this) {
                         inFlight.remove(address);

@@ -59,6 +59,11 @@ public final class Deadline {
         return new Deadline(timeout, cancelled, minAttemptNanos);
     }
 
+    /** Returns this deadline, or one that expires after the limit if that is earlier. */
+    public Deadline atMost(Duration limit) {
+        return remainingNanos() < limit.toNanos() ? this : after(limit);
+    }
+
     /** Like {@link #renewed}, but at least a second, so that an unknown outcome can be resolved. */
     public Deadline forResolution() {
         return new Deadline(

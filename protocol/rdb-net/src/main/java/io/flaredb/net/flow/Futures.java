@@ -1,5 +1,6 @@
 package io.flaredb.net.flow;
 
+import java.util.Collection;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
@@ -11,7 +12,9 @@ import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /** Helpers for starting, completing and waiting for {@link CompletableFuture}s. */
@@ -47,6 +50,20 @@ public final class Futures {
     public static Throwable unwrap(Throwable error) {
         Throwable cause = error.getCause();
         return error instanceof CompletionException && cause != null ? unwrap(cause) : error;
+    }
+
+    /** Replaces the failure of a future. The function receives the {@linkplain #unwrap cause}. */
+    public static <T extends @Nullable Object> CompletableFuture<T> mapFailure(
+            CompletableFuture<T> future, UnaryOperator<Throwable> mapper) {
+        return future.exceptionallyCompose(
+                error -> CompletableFuture.failedFuture(mapper.apply(unwrap(error))));
+    }
+
+    /** Starts a task for each item, and completes after all of them. */
+    public static <T> CompletableFuture<Void> forEach(
+            Collection<T> items, Function<T, CompletableFuture<?>> task) {
+        return CompletableFuture.allOf(
+                items.stream().map(task).toArray(CompletableFuture<?>[]::new));
     }
 
     /**

@@ -1,9 +1,7 @@
 package io.flaredb.proto.kv;
 
-import com.google.protobuf.Message;
 import io.flaredb.proto.kv.BatchCommand.RequestCase;
 import io.grpc.MethodDescriptor;
-import io.grpc.MethodDescriptor.PrototypeMarshaller;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
@@ -26,13 +24,13 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the response message
  */
 public final class KvMethod<Q, R> {
-    // Filled by define() during class initialization, so these must precede the constants.
+    // Filled by the constructor during class initialization, so these must precede the constants.
     private static final List<KvMethod<?, ?>> ALL = new ArrayList<>();
     private static final Map<RequestCase, KvMethod<?, ?>> BATCHED =
             new EnumMap<>(RequestCase.class);
 
     public static final KvMethod<RawPutRequest, RawPutResponse> RAW_PUT =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getRawPutMethod(),
                     RawPutRequest::getContext,
@@ -46,7 +44,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setRawPut));
 
     public static final KvMethod<RawGetRequest, RawGetResponse> RAW_GET =
-            define(
+            batched(
                     Kind.READ,
                     FlareKvGrpc.getRawGetMethod(),
                     RawGetRequest::getContext,
@@ -60,7 +58,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setRawGet));
 
     public static final KvMethod<RawDeleteRequest, RawDeleteResponse> RAW_DELETE =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getRawDeleteMethod(),
                     RawDeleteRequest::getContext,
@@ -74,47 +72,22 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setRawDelete));
 
     public static final KvMethod<RawScanRequest, RawScanResponse> RAW_SCAN =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getRawScanMethod(),
-                    RawScanRequest::getContext,
-                    RawScanResponse::hasRegionError,
-                    RawScanResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getRawScanMethod());
 
     public static final KvMethod<RawBatchGetRequest, RawBatchGetResponse> RAW_BATCH_GET =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getRawBatchGetMethod(),
-                    RawBatchGetRequest::getContext,
-                    RawBatchGetResponse::hasRegionError,
-                    RawBatchGetResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getRawBatchGetMethod());
 
     public static final KvMethod<RawBatchPutRequest, RawBatchPutResponse> RAW_BATCH_PUT =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getRawBatchPutMethod(),
-                    RawBatchPutRequest::getContext,
-                    RawBatchPutResponse::hasRegionError,
-                    RawBatchPutResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getRawBatchPutMethod());
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> RAW_DELETE_RANGE =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getRawDeleteRangeMethod(),
-                    DeleteRangeRequest::getContext,
-                    DeleteRangeResponse::hasRegionError,
-                    DeleteRangeResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getRawDeleteRangeMethod());
 
     public static final KvMethod<CountRequest, CountResponse> RAW_COUNT =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getRawCountMethod(),
-                    CountRequest::getContext,
-                    CountResponse::hasRegionError,
-                    CountResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getRawCountMethod());
 
     public static final KvMethod<CompareAndSwapRequest, CompareAndSwapResponse> COMPARE_AND_SWAP =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getCompareAndSwapMethod(),
                     CompareAndSwapRequest::getContext,
@@ -129,7 +102,7 @@ public final class KvMethod<Q, R> {
 
     public static final KvMethod<CompareAndDeleteRequest, CompareAndSwapResponse>
             COMPARE_AND_DELETE =
-                    define(
+                    batched(
                             Kind.WRITE,
                             FlareKvGrpc.getCompareAndDeleteMethod(),
                             CompareAndDeleteRequest::getContext,
@@ -143,7 +116,7 @@ public final class KvMethod<Q, R> {
                                     BatchResponse.Builder::setCompareAndDelete));
 
     public static final KvMethod<CasPutRequest, CasPutResponse> CAS_PUT =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getCasPutMethod(),
                     CasPutRequest::getContext,
@@ -157,7 +130,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setCasPut));
 
     public static final KvMethod<CasIncrementRequest, CasIncrementResponse> CAS_INCREMENT =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getCasIncrementMethod(),
                     CasIncrementRequest::getContext,
@@ -171,7 +144,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setCasIncrement));
 
     public static final KvMethod<CasExpireRequest, CompareAndSwapResponse> CAS_EXPIRE =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getCasExpireMethod(),
                     CasExpireRequest::getContext,
@@ -185,7 +158,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setCasExpire));
 
     public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET =
-            define(
+            batched(
                     Kind.READ,
                     FlareKvGrpc.getCasGetMethod(),
                     CasGetRequest::getContext,
@@ -199,39 +172,19 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setCasGet));
 
     public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET_VERSION =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getCasGetVersionMethod(),
-                    CasGetRequest::getContext,
-                    CasGetResponse::hasRegionError,
-                    CasGetResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getCasGetVersionMethod());
 
     public static final KvMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getCasScanMethod(),
-                    CasScanRequest::getContext,
-                    CasScanResponse::hasRegionError,
-                    CasScanResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getCasScanMethod());
 
     public static final KvMethod<CasBatchGetRequest, CasBatchGetResponse> CAS_BATCH_GET =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getCasBatchGetMethod(),
-                    CasBatchGetRequest::getContext,
-                    CasBatchGetResponse::hasRegionError,
-                    CasBatchGetResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getCasBatchGetMethod());
 
     public static final KvMethod<CasBatchRequest, CasBatchResponse> CAS_BATCH =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCasBatchMethod(),
-                    CasBatchRequest::getContext,
-                    CasBatchResponse::hasRegionError,
-                    CasBatchResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getCasBatchMethod());
 
     public static final KvMethod<CommitRequest, CommitResponse> COMMIT =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvGrpc.getCommitMethod(),
                     CommitRequest::getContext,
@@ -245,7 +198,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setCommit));
 
     public static final KvMethod<TxnPrepareRequest, TxnPrepareResponse> TXN_PREPARE =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvInternalGrpc.getTxnPrepareMethod(),
                     TxnPrepareRequest::getContext,
@@ -259,7 +212,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setTxnPrepare));
 
     public static final KvMethod<TxnFinishRequest, TxnFinishResponse> TXN_FINISH =
-            define(
+            batched(
                     Kind.REPEATABLE,
                     FlareKvInternalGrpc.getTxnFinishMethod(),
                     TxnFinishRequest::getContext,
@@ -273,153 +226,61 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setTxnFinish));
 
     public static final KvMethod<TxnStatusRequest, TxnStatusResponse> TXN_STATUS =
-            define(
-                    Kind.READ,
-                    FlareKvInternalGrpc.getTxnStatusMethod(),
-                    TxnStatusRequest::getContext,
-                    TxnStatusResponse::hasRegionError,
-                    TxnStatusResponse::getRegionError);
+            unary(Kind.READ, FlareKvInternalGrpc.getTxnStatusMethod());
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> CAS_DELETE_RANGE =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCasDeleteRangeMethod(),
-                    DeleteRangeRequest::getContext,
-                    DeleteRangeResponse::hasRegionError,
-                    DeleteRangeResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getCasDeleteRangeMethod());
 
     public static final KvMethod<CountRequest, CountResponse> CAS_COUNT =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getCasCountMethod(),
-                    CountRequest::getContext,
-                    CountResponse::hasRegionError,
-                    CountResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getCasCountMethod());
 
     public static final KvMethod<SnapshotOpenRequest, SnapshotOpenResponse> SNAPSHOT_OPEN =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvGrpc.getSnapshotOpenMethod(),
-                    SnapshotOpenRequest::getContext,
-                    SnapshotOpenResponse::hasRegionError,
-                    SnapshotOpenResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotOpenMethod());
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RENEW =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvGrpc.getSnapshotRenewMethod(),
-                    SnapshotUpdateRequest::getContext,
-                    SnapshotUpdateResponse::hasRegionError,
-                    SnapshotUpdateResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotRenewMethod());
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RELEASE =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvGrpc.getSnapshotReleaseMethod(),
-                    SnapshotUpdateRequest::getContext,
-                    SnapshotUpdateResponse::hasRegionError,
-                    SnapshotUpdateResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotReleaseMethod());
 
     public static final KvMethod<SnapshotStepRequest, SnapshotStepResponse> SNAPSHOT_STEP =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvInternalGrpc.getSnapshotStepMethod(),
-                    SnapshotStepRequest::getContext,
-                    SnapshotStepResponse::hasRegionError,
-                    SnapshotStepResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getSnapshotStepMethod());
 
     public static final KvMethod<GetRestoreStateRequest, GetRestoreStateResponse>
-            GET_RESTORE_STATE =
-                    define(
-                            Kind.READ,
-                            FlareKvInternalGrpc.getGetRestoreStateMethod(),
-                            GetRestoreStateRequest::getContext,
-                            GetRestoreStateResponse::hasRegionError,
-                            GetRestoreStateResponse::getRegionError);
+            GET_RESTORE_STATE = unary(Kind.READ, FlareKvInternalGrpc.getGetRestoreStateMethod());
 
     public static final KvMethod<ExportExtensionsRequest, ExportExtensionsResponse>
-            EXPORT_EXTENSIONS =
-                    define(
-                            Kind.READ,
-                            FlareKvInternalGrpc.getExportExtensionsMethod(),
-                            ExportExtensionsRequest::getContext,
-                            ExportExtensionsResponse::hasRegionError,
-                            ExportExtensionsResponse::getRegionError);
+            EXPORT_EXTENSIONS = unary(Kind.READ, FlareKvInternalGrpc.getExportExtensionsMethod());
 
     public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvInternalGrpc.getRestoreRegionMethod(),
-                    RestoreRegionRequest::getContext,
-                    RestoreRegionResponse::hasRegionError,
-                    RestoreRegionResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getRestoreRegionMethod());
 
     public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getLeaseGrantMethod(),
-                    LeaseGrantRequest::getContext,
-                    LeaseGrantResponse::hasRegionError,
-                    LeaseGrantResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getLeaseGrantMethod());
 
     public static final KvMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LEASE_KEEP_ALIVE =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvGrpc.getLeaseKeepAliveMethod(),
-                    LeaseKeepAliveRequest::getContext,
-                    LeaseKeepAliveResponse::hasRegionError,
-                    LeaseKeepAliveResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvGrpc.getLeaseKeepAliveMethod());
 
     public static final KvMethod<LeaseRevokeRequest, LeaseRevokeResponse> LEASE_REVOKE =
-            define(
-                    Kind.WRITE,
-                    FlareKvGrpc.getLeaseRevokeMethod(),
-                    LeaseRevokeRequest::getContext,
-                    LeaseRevokeResponse::hasRegionError,
-                    LeaseRevokeResponse::getRegionError);
+            unary(Kind.WRITE, FlareKvGrpc.getLeaseRevokeMethod());
 
     public static final KvMethod<LeaseGetRequest, LeaseGetResponse> LEASE_GET =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getLeaseGetMethod(),
-                    LeaseGetRequest::getContext,
-                    LeaseGetResponse::hasRegionError,
-                    LeaseGetResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getLeaseGetMethod());
 
     public static final KvMethod<LeaseListRequest, LeaseListResponse> LEASE_LIST =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getLeaseListMethod(),
-                    LeaseListRequest::getContext,
-                    LeaseListResponse::hasRegionError,
-                    LeaseListResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getLeaseListMethod());
 
     public static final KvMethod<LeaseKeysRequest, LeaseKeysResponse> LEASE_KEYS =
-            define(
-                    Kind.READ,
-                    FlareKvGrpc.getLeaseKeysMethod(),
-                    LeaseKeysRequest::getContext,
-                    LeaseKeysResponse::hasRegionError,
-                    LeaseKeysResponse::getRegionError);
+            unary(Kind.READ, FlareKvGrpc.getLeaseKeysMethod());
 
     public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvInternalGrpc.getLeaseReleaseMethod(),
-                    LeaseReleaseRequest::getContext,
-                    LeaseReleaseResponse::hasRegionError,
-                    LeaseReleaseResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseReleaseMethod());
 
     public static final KvMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
-            define(
-                    Kind.RESOLVE,
-                    FlareKvGrpc.getResolveWriteMethod(),
-                    ResolveWriteRequest::getContext,
-                    ResolveWriteResponse::hasRegionError,
-                    ResolveWriteResponse::getRegionError);
+            unary(Kind.RESOLVE, FlareKvGrpc.getResolveWriteMethod());
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_GET =
-            define(
+            batched(
                     Kind.READ,
                     FlareKvInternalGrpc.getExtensionGetMethod(),
                     ExtensionRequest::getContext,
@@ -433,15 +294,10 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setExtensionGet));
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_SCAN =
-            define(
-                    Kind.READ,
-                    FlareKvInternalGrpc.getExtensionScanMethod(),
-                    ExtensionRequest::getContext,
-                    ExtensionResponse::hasRegionError,
-                    ExtensionResponse::getRegionError);
+            unary(Kind.READ, FlareKvInternalGrpc.getExtensionScanMethod());
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_WRITE =
-            define(
+            batched(
                     Kind.WRITE,
                     FlareKvInternalGrpc.getExtensionWriteMethod(),
                     ExtensionRequest::getContext,
@@ -455,12 +311,7 @@ public final class KvMethod<Q, R> {
                             BatchResponse.Builder::setExtensionWrite));
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_RENEW =
-            define(
-                    Kind.REPEATABLE,
-                    FlareKvInternalGrpc.getExtensionRenewMethod(),
-                    ExtensionRequest::getContext,
-                    ExtensionResponse::hasRegionError,
-                    ExtensionResponse::getRegionError);
+            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getExtensionRenewMethod());
 
     /** The effect of a method, which determines when a client may retry it. */
     public enum Kind {
@@ -477,25 +328,12 @@ public final class KvMethod<Q, R> {
     /**
      * Wraps and unwraps the messages of a method that the {@code BatchCommands} stream can carry.
      */
-    public static final class Batching<Q, R> {
-        private final RequestCase requestCase;
-        private final Function<BatchCommand, Q> getRequest;
-        private final BiConsumer<BatchCommand.Builder, Q> setRequest;
-        private final Function<BatchResponse, R> getResponse;
-        private final BiConsumer<BatchResponse.Builder, R> setResponse;
-
-        private Batching(
-                RequestCase requestCase,
-                Function<BatchCommand, Q> getRequest,
-                BiConsumer<BatchCommand.Builder, Q> setRequest,
-                Function<BatchResponse, R> getResponse,
-                BiConsumer<BatchResponse.Builder, R> setResponse) {
-            this.requestCase = requestCase;
-            this.getRequest = getRequest;
-            this.setRequest = setRequest;
-            this.getResponse = getResponse;
-            this.setResponse = setResponse;
-        }
+    public record Batching<Q, R>(
+            RequestCase requestCase,
+            Function<BatchCommand, Q> getRequest,
+            BiConsumer<BatchCommand.Builder, Q> setRequest,
+            Function<BatchResponse, R> getResponse,
+            BiConsumer<BatchResponse.Builder, R> setResponse) {
 
         public BatchCommand wrapRequest(long id, Q request) {
             return wrapRequest(id, request, 0);
@@ -534,57 +372,42 @@ public final class KvMethod<Q, R> {
     private final MethodDescriptor<Q, R> descriptor;
     private final String name;
     private final Function<Q, RegionContext> getContext;
-    private final Predicate<R> hasRegionError;
-    private final Function<R, RegionError> getRegionError;
+    private final Function<R, @Nullable RegionError> getRegionError;
     private final @Nullable Batching<Q, R> batching;
 
     private KvMethod(
-            int ordinal,
             Kind kind,
             MethodDescriptor<Q, R> descriptor,
             Function<Q, RegionContext> getContext,
-            Predicate<R> hasRegionError,
-            Function<R, RegionError> getRegionError,
+            Function<R, @Nullable RegionError> getRegionError,
             @Nullable Batching<Q, R> batching) {
-        this.ordinal = ordinal;
+        this.ordinal = ALL.size();
         this.kind = kind;
         this.descriptor = descriptor;
         this.name = Objects.requireNonNull(descriptor.getBareMethodName());
         this.getContext = getContext;
-        this.hasRegionError = hasRegionError;
         this.getRegionError = getRegionError;
         this.batching = batching;
+        ALL.add(this);
     }
 
-    private static <Q, R> KvMethod<Q, R> define(
-            Kind kind,
-            MethodDescriptor<Q, R> descriptor,
-            Function<Q, RegionContext> getContext,
-            Predicate<R> hasRegionError,
-            Function<R, RegionError> getRegionError) {
-        return define(kind, descriptor, getContext, hasRegionError, getRegionError, null);
+    private static <Q, R> KvMethod<Q, R> unary(Kind kind, MethodDescriptor<Q, R> descriptor) {
+        return new KvMethod<>(
+                kind, descriptor, MessageFields::context, MessageFields::regionError, null);
     }
 
-    private static <Q, R> KvMethod<Q, R> define(
+    /** A request on the batch stream costs so little that it uses the generated accessors. */
+    private static <Q, R> KvMethod<Q, R> batched(
             Kind kind,
             MethodDescriptor<Q, R> descriptor,
             Function<Q, RegionContext> getContext,
             Predicate<R> hasRegionError,
             Function<R, RegionError> getRegionError,
-            @Nullable Batching<Q, R> batching) {
-        KvMethod<Q, R> method =
-                new KvMethod<>(
-                        ALL.size(),
-                        kind,
-                        descriptor,
-                        getContext,
-                        hasRegionError,
-                        getRegionError,
-                        batching);
-        ALL.add(method);
-        if (batching != null) {
-            BATCHED.put(batching.requestCase, method);
-        }
+            Batching<Q, R> batching) {
+        Function<R, @Nullable RegionError> findError =
+                response -> hasRegionError.test(response) ? getRegionError.apply(response) : null;
+        var method = new KvMethod<Q, R>(kind, descriptor, getContext, findError, batching);
+        BATCHED.put(batching.requestCase, method);
         return method;
     }
 
@@ -637,18 +460,16 @@ public final class KvMethod<Q, R> {
 
     /** Returns the region error of a response, or null if the response contains a result. */
     public @Nullable RegionError regionError(R response) {
-        return hasRegionError.test(response) ? getRegionError.apply(response) : null;
+        return getRegionError.apply(response);
     }
 
     /** Creates a response that contains only a region error. */
-    @SuppressWarnings("unchecked") // the builder comes from the prototype of R
     public R errorResponse(RegionError error) {
-        var marshaller = (PrototypeMarshaller<R>) descriptor.getResponseMarshaller();
-        Message.Builder response =
-                ((Message) Objects.requireNonNull(marshaller.getMessagePrototype()))
-                        .newBuilderForType();
-        var field = response.getDescriptorForType().findFieldByName("region_error");
-        return (R) response.setField(field, error).build();
+        return MessageFields.with(emptyResponse(), "region_error", error);
+    }
+
+    public R emptyResponse() {
+        return MessageFields.empty(descriptor.getResponseMarshaller());
     }
 
     @Override

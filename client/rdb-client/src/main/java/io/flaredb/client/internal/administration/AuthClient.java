@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
-import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.auth.Auth;
@@ -14,9 +13,6 @@ import io.flaredb.client.auth.Permission;
 import io.flaredb.client.auth.PolicyChange;
 import io.flaredb.client.auth.RoleInfo;
 import io.flaredb.client.auth.UserInfo;
-import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateRoleRequest;
@@ -30,6 +26,7 @@ import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.RevokePermissionRequest;
 import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
+import io.flaredb.proto.kv.MessageFields;
 import io.grpc.MethodDescriptor;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -42,66 +39,46 @@ import java.util.function.Function;
  * Implements the operations on users, roles and tokens. It generates tokens and request IDs.
  * Thread-safe.
  */
-public final class AuthClient implements Auth {
+public record AuthClient(AdminCalls calls) implements Auth {
     private static final String TOKEN_PREFIX = "flaredb_";
     private static final int TOKEN_ID_BYTES = 8;
     private static final int TOKEN_SECRET_BYTES = 32;
     private static final Duration MAX_TTL = Duration.ofDays(3_650);
 
-    private final AuthBackend backend;
-    private final OperationRunner runner;
-
-    private interface RequestFactory<Q> {
-        Q create(long clusterId, long requestId);
-    }
-
-    public AuthClient(AuthBackend backend, OperationRunner runner) {
-        this.backend = backend;
-        this.runner = runner;
-    }
-
     @Override
     public CallerInfo whoAmI() {
-        return FutureWaiter.read(runner.start(backend::whoAmI, AuthMapper::caller));
+        return AuthMapper.caller(calls.queryPd(AuthGrpc.getWhoAmIMethod()));
     }
 
     @Override
     public List<UserInfo> users() {
-        return query(policy -> AuthMapper.users(policy.getUsersList()));
+        return AuthMapper.users(policy().getUsersList());
     }
 
     @Override
     public UserInfo user(String name) {
         Objects.requireNonNull(name, "name");
-        return query(policy ->
-                find("user", name, AuthMapper.users(policy.getUsersList()), UserInfo::name));
+        return find("user", name, users(), UserInfo::name);
     }
 
     @Override
     public List<RoleInfo> roles() {
-        return query(policy -> AuthMapper.roles(policy.getRolesList()));
+        return AuthMapper.roles(policy().getRolesList());
     }
 
     @Override
     public RoleInfo role(String name) {
         Objects.requireNonNull(name, "name");
-        return query(policy ->
-                find("role", name, AuthMapper.roles(policy.getRolesList()), RoleInfo::name));
+        return find("role", name, roles(), RoleInfo::name);
     }
 
     @Override
     public PolicyChange createUser(String name, String... roles) {
         Objects.requireNonNull(name, "name");
-        List<String> initialRoles = List.of(roles);
+
         return change(
                 AuthGrpc.getCreateUserMethod(),
-                (cluster, requestId) ->
-                        CreateUserRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setUser(name)
-                                .addAllRoles(initialRoles)
-                                .build());
+                CreateUserRequest.newBuilder().setUser(name).addAllRoles(List.of(roles)).build());
     }
 
     @Override
@@ -109,12 +86,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteUserMethod(),
-                (cluster, requestId) ->
-                        DeleteUserRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setUser(name)
-                                .build());
+                DeleteUserRequest.newBuilder().setUser(name).build());
     }
 
     @Override
@@ -123,13 +95,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(role, "role");
         return change(
                 AuthGrpc.getGrantRoleMethod(),
-                (cluster, requestId) ->
-                        GrantRoleRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setUser(user)
-                                .setRole(role)
-                                .build());
+                GrantRoleRequest.newBuilder().setUser(user).setRole(role).build());
     }
 
     @Override
@@ -138,13 +104,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(role, "role");
         return change(
                 AuthGrpc.getRevokeRoleMethod(),
-                (cluster, requestId) ->
-                        RevokeRoleRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setUser(user)
-                                .setRole(role)
-                                .build());
+                RevokeRoleRequest.newBuilder().setUser(user).setRole(role).build());
     }
 
     @Override
@@ -152,12 +112,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getCreateRoleMethod(),
-                (cluster, requestId) ->
-                        CreateRoleRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setRole(name)
-                                .build());
+                CreateRoleRequest.newBuilder().setRole(name).build());
     }
 
     @Override
@@ -165,12 +120,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteRoleMethod(),
-                (cluster, requestId) ->
-                        DeleteRoleRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setRole(name)
-                                .build());
+                DeleteRoleRequest.newBuilder().setRole(name).build());
     }
 
     @Override
@@ -179,13 +129,7 @@ public final class AuthClient implements Auth {
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
                 AuthGrpc.getGrantPermissionMethod(),
-                (cluster, requestId) ->
-                        GrantPermissionRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setRole(role)
-                                .setGrant(grant)
-                                .build());
+                GrantPermissionRequest.newBuilder().setRole(role).setGrant(grant).build());
     }
 
     @Override
@@ -194,13 +138,7 @@ public final class AuthClient implements Auth {
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
                 AuthGrpc.getRevokePermissionMethod(),
-                (cluster, requestId) ->
-                        RevokePermissionRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setRole(role)
-                                .setGrant(grant)
-                                .build());
+                RevokePermissionRequest.newBuilder().setRole(role).setGrant(grant).build());
     }
 
     @Override
@@ -208,12 +146,7 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(id, "id");
         return change(
                 AuthGrpc.getRevokeTokenMethod(),
-                (cluster, requestId) ->
-                        RevokeTokenRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setRequestId(requestId)
-                                .setTokenId(withoutSecret(id))
-                                .build());
+                RevokeTokenRequest.newBuilder().setTokenId(withoutSecret(id)).build());
     }
 
     @Override
@@ -247,34 +180,22 @@ public final class AuthClient implements Auth {
                                         Hashing.sha256().hashString(token, UTF_8).asBytes()))
                         .setTtlMs(ttlMillis)
                         .build();
-        return FutureWaiter.change(
-                runner.start(
-                        deadline ->
-                                backend.createToken(
-                                        cluster ->
-                                                request.toBuilder().setClusterId(cluster).build(),
-                                        deadline),
-                        response -> new IssuedToken(token, AuthMapper.token(response.getToken()))));
+        var response =
+                calls.changePd(
+                        AuthGrpc.getCreateTokenMethod(),
+                        request,
+                        "a token may have been created, but its secret has been discarded");
+        return new IssuedToken(token, AuthMapper.token(response.getToken()));
     }
 
-    private <T> T query(Function<AccessPolicy, T> select) {
-        return FutureWaiter.read(
-                runner.start(deadline ->
-                        backend.policy(deadline)
-                                .thenApply(response -> select.apply(response.getPolicy()))));
+    private AccessPolicy policy() {
+        return calls.queryPd(AuthGrpc.getGetPolicyMethod()).getPolicy();
     }
 
-    private <Q extends Message> PolicyChange change(
-            MethodDescriptor<Q, PolicyChangeResponse> method, RequestFactory<Q> request) {
-        long requestId = newRequestId();
-        return FutureWaiter.change(
-                runner.start(
-                        deadline ->
-                                backend.change(
-                                        method,
-                                        cluster -> request.create(cluster, requestId),
-                                        deadline),
-                        response -> new PolicyChange(response.getUnconfirmedAddressesList())));
+    private <Q> PolicyChange change(MethodDescriptor<Q, PolicyChangeResponse> method, Q request) {
+        Q identified = MessageFields.with(request, "request_id", newRequestId());
+        return new PolicyChange(
+                calls.changePolicy(method, identified).getUnconfirmedAddressesList());
     }
 
     private static <T> T find(String kind, String name, List<T> all, Function<T, String> nameOf) {

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.administration;
 
-import com.google.protobuf.ByteString;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.ActivitySample;
@@ -15,13 +16,12 @@ import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
-import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.remote.RemoteBackend;
-import io.flaredb.client.internal.spi.Backend;
-import io.flaredb.net.flow.Deadline;
+import io.flaredb.client.internal.spi.ClusterInfoMapper;
+import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.DecommissionStoreRequest;
+import io.flaredb.proto.pd.GetActivityRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RemoveMemberRequest;
 import io.flaredb.proto.pd.RemoveStoreRequest;
@@ -29,49 +29,35 @@ import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.SetReplicasRequest;
 import io.flaredb.proto.pd.SetSchedulerPausedRequest;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
-import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
-import java.util.function.LongFunction;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 
-/** Implements {@link Cluster}. Most changes need a remote backend. Thread-safe. */
-public final class ClusterAdmin implements Cluster {
-    private final Backend backend;
-    private final OperationRunner runner;
-
-    public ClusterAdmin(Backend backend, OperationRunner runner) {
-        this.backend = backend;
-        this.runner = runner;
-    }
+/** Implements {@link Cluster}. Most changes need a remote calls.backend(). Thread-safe. */
+public record ClusterAdmin(AdminCalls calls) implements Cluster {
 
     @Override
     public long clusterId() {
-        return read(backend::clusterId);
+        return calls.read(calls.backend()::clusterId);
     }
 
     @Override
     public List<PdMemberInfo> pdMembers() {
-        return read(backend::pdMembers);
+        return calls.queryPd(PlacementDriverGrpc.getListMembersMethod()).getMembersList().stream()
+                .map(ClusterInfoMapper::member)
+                .toList();
     }
 
     @Override
     public long addPdMember(String address) {
         Objects.requireNonNull(address, "address");
-        return changePd(
+        return calls.changePd(
                         PlacementDriverGrpc.getAddMemberMethod(),
-                        cluster ->
-                                AddMemberRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setAddress(address)
-                                        .build(),
+                        AddMemberRequest.newBuilder().setAddress(address).build(),
                         "the member may have been added")
                 .getMember()
                 .getId();
@@ -79,47 +65,35 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public void removePdMember(long memberId) {
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getRemoveMemberMethod(),
-                cluster ->
-                        RemoveMemberRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setMemberId(memberId)
-                                .build(),
+                RemoveMemberRequest.newBuilder().setMemberId(memberId).build(),
                 "the member may have been removed");
     }
 
     @Override
     public void transferPdLeader(long memberId) {
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getTransferPdLeaderMethod(),
-                cluster ->
-                        TransferPdLeaderRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setMemberId(memberId)
-                                .build(),
+                TransferPdLeaderRequest.newBuilder().setMemberId(memberId).build(),
                 "the leadership may have been transferred");
     }
 
     @Override
     public ClusterHealth health() {
-        return read(deadline -> new HealthCheck(backend, deadline).run());
+        return calls.read(deadline -> new HealthCheck(calls.backend(), deadline).run());
     }
 
     @Override
     public List<StoreInfo> stores() {
-        return read(backend::stores);
+        return calls.read(calls.backend()::stores);
     }
 
     @Override
     public void removeStore(long storeId) {
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getRemoveStoreMethod(),
-                cluster ->
-                        RemoveStoreRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setStoreId(storeId)
-                                .build(),
+                RemoveStoreRequest.newBuilder().setStoreId(storeId).build(),
                 "the store may have been removed");
     }
 
@@ -134,70 +108,58 @@ public final class ClusterAdmin implements Cluster {
     }
 
     private void setDecommissioning(long storeId, boolean value) {
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getDecommissionStoreMethod(),
-                cluster ->
-                        DecommissionStoreRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setStoreId(storeId)
-                                .setCancel(!value)
-                                .build(),
+                DecommissionStoreRequest.newBuilder().setStoreId(storeId).setCancel(!value).build(),
                 "the decommissioning may have been " + (value ? "started" : "cancelled"));
     }
 
     @Override
     public ClusterSettings settings() {
-        return read(backend::settings);
+        return SchedulingMapper.settings(calls.queryPd(PlacementDriverGrpc.getGetConfigMethod()));
     }
 
     @Override
     public void setReplicas(int replicas) {
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getSetReplicasMethod(),
-                cluster ->
-                        SetReplicasRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setReplicas(replicas)
-                                .build(),
+                SetReplicasRequest.newBuilder().setReplicas(replicas).build(),
                 "the number of replicas may have been changed");
     }
 
     @Override
     public void setRegionMaxSize(long bytes) {
-        setRegionSetting(SetRegionSettingRequest.newBuilder().setMaxSizeBytes(bytes).build());
+        setRegionSetting(SetRegionSettingRequest.newBuilder().setMaxSizeBytes(bytes));
     }
 
     @Override
     public void setRegionMergeDelay(Duration delay) {
         setRegionSetting(
                 SetRegionSettingRequest.newBuilder()
-                        .setMergeDelayMs(TimeUnit.MILLISECONDS.convert(delay))
-                        .build());
+                        .setMergeDelayMs(TimeUnit.MILLISECONDS.convert(delay)));
     }
 
     @Override
     public void protectPrefix(Bytes prefix) {
-        setRegionSetting(
-                SetRegionSettingRequest.newBuilder()
-                        .setProtectPrefix(ByteString.copyFrom(prefix.unsafeArray()))
-                        .build());
+        setRegionSetting(SetRegionSettingRequest.newBuilder().setProtectPrefix(toProto(prefix)));
     }
 
     @Override
     public void unprotectPrefix(Bytes prefix) {
-        setRegionSetting(
-                SetRegionSettingRequest.newBuilder()
-                        .setUnprotectPrefix(ByteString.copyFrom(prefix.unsafeArray()))
-                        .build());
+        setRegionSetting(SetRegionSettingRequest.newBuilder().setUnprotectPrefix(toProto(prefix)));
     }
 
-    private void setRegionSetting(SetRegionSettingRequest request) {
-        change(deadline -> backend.setRegionSetting(request, deadline));
+    private void setRegionSetting(SetRegionSettingRequest.Builder request) {
+        calls.changePd(
+                PlacementDriverGrpc.getSetRegionSettingMethod(),
+                request.build(),
+                "the setting may have been changed");
     }
 
     @Override
     public List<SchedulerInfo> schedulers() {
-        return read(backend::schedulers);
+        return SchedulingMapper.schedulers(
+                calls.queryPd(PlacementDriverGrpc.getListSchedulersMethod()));
     }
 
     @Override
@@ -212,108 +174,96 @@ public final class ClusterAdmin implements Cluster {
 
     private void setPaused(String name, boolean paused) {
         Objects.requireNonNull(name, "name");
-        changePd(
+        calls.changePd(
                 PlacementDriverGrpc.getSetSchedulerPausedMethod(),
-                cluster ->
-                        SetSchedulerPausedRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setName(name)
-                                .setPaused(paused)
-                                .build(),
+                SetSchedulerPausedRequest.newBuilder().setName(name).setPaused(paused).build(),
                 "the scheduler may have been " + (paused ? "paused" : "resumed"));
     }
 
     @Override
     public CompactionResult compactStore(long storeId) {
-        return read(deadline -> backend.compactStore(storeId, deadline));
+        return calls.read(deadline -> calls.backend().compactStore(storeId, deadline));
     }
 
     @Override
     public List<RegionInfo> regions() {
-        return read(backend::regions);
+        return calls.read(calls.backend()::regions);
     }
 
     @Override
     public List<ActivitySample> activity(Instant after) {
         // Unlike toEpochMilli(), this conversion saturates.
         long afterMillis = TimeUnit.MILLISECONDS.convert(Duration.between(Instant.EPOCH, after));
-        return read(deadline -> backend.activity(afterMillis, deadline));
+        var request = GetActivityRequest.newBuilder().setAfterMs(afterMillis).build();
+        var method = PlacementDriverGrpc.getGetActivityMethod();
+        var response = calls.read(deadline -> calls.backend().queryPd(method, request, deadline));
+        return response.getSamplesList().stream().map(ClusterInfoMapper::sample).toList();
     }
 
     @Override
     public List<ClusterEvent> events() {
-        return read(backend::events);
+        return calls.queryPd(PlacementDriverGrpc.getListEventsMethod()).getEventsList().stream()
+                .map(ClusterInfoMapper::event)
+                .toList();
     }
 
     @Override
     public void transferLeader(long regionId, long storeId) {
-        change(deadline -> remote().regionAdmin().transferLeader(regionId, storeId, deadline));
+        calls.change(
+                deadline -> remote().regionAdmin().transferLeader(regionId, storeId, deadline));
     }
 
     @Override
     public void addPeer(long regionId, long storeId) {
-        change(deadline -> remote().regionAdmin().addPeer(regionId, storeId, deadline));
+        calls.change(deadline -> remote().regionAdmin().addPeer(regionId, storeId, deadline));
     }
 
     @Override
     public void removePeer(long regionId, long storeId) {
-        change(deadline -> remote().regionAdmin().removePeer(regionId, storeId, false, deadline));
+        calls.change(
+                deadline -> remote().regionAdmin().removePeer(regionId, storeId, false, deadline));
     }
 
     @Override
     public void forceRemovePeer(long regionId, long storeId) {
-        change(deadline -> remote().regionAdmin().removePeer(regionId, storeId, true, deadline));
+        calls.change(
+                deadline -> remote().regionAdmin().removePeer(regionId, storeId, true, deadline));
     }
 
     @Override
     public long splitRegion(Bytes key) {
-        return new RangeChange(backend, runner).split(key);
+        return new RangeChange(calls).split(key);
     }
 
     @Override
     public void preSplit(long sizeBytes, Supplier<List<Bytes>> sampleKeys) {
-        new PreSplitter(backend, runner).run(sizeBytes, sampleKeys);
+        new PreSplitter(calls).run(sizeBytes, sampleKeys);
     }
 
     @Override
     public long mergeRegions(long regionId, long otherRegionId) {
-        return new RangeChange(backend, runner).merge(regionId, otherRegionId);
+        return new RangeChange(calls).merge(regionId, otherRegionId);
     }
 
     @Override
     public ConsistencyReport checkRegion(long regionId) {
-        return read(deadline -> remote().regionAdmin().checkRegion(regionId, deadline));
+        return calls.read(deadline -> remote().regionAdmin().checkRegion(regionId, deadline));
     }
 
     @Override
     public RecoveryPlan planRecovery(Set<Long> lostStoreIds) {
         Set<Long> lost = Set.copyOf(lostStoreIds);
-        return read(deadline -> remote().recovery().plan(lost, deadline));
+        return calls.read(deadline -> remote().recovery().plan(lost, deadline));
     }
 
     @Override
     public RecoveryPlan recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty) {
         Set<Long> lost = Set.copyOf(lostStoreIds);
-        return change(deadline -> remote().recovery().recover(lost, recreateEmpty, deadline));
-    }
-
-    private <T> T read(Function<Deadline, CompletableFuture<T>> operation) {
-        return FutureWaiter.read(runner.start(operation));
-    }
-
-    private <T extends @Nullable Object> T change(
-            Function<Deadline, CompletableFuture<T>> operation) {
-        return FutureWaiter.change(runner.start(operation));
-    }
-
-    private <Q, R> R changePd(
-            MethodDescriptor<Q, R> method, LongFunction<Q> request, String unknownOutcome) {
-        return change(
-                deadline -> remote().placement().change(method, request, unknownOutcome, deadline));
+        return calls.change(deadline -> remote().recovery().recover(lost, recreateEmpty, deadline));
     }
 
     private RemoteBackend remote() {
-        if (backend instanceof RemoteBackend remote) {
+        if (calls.backend() instanceof RemoteBackend remote) {
             return remote;
         }
         throw new RequestRejectedException(

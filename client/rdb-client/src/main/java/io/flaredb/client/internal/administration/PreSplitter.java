@@ -4,9 +4,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.spi.Backend;
 import java.util.List;
 import java.util.function.Supplier;
 
@@ -14,7 +11,7 @@ import java.util.function.Supplier;
  * Implements {@link io.flaredb.client.admin.Cluster#preSplit}. Each request has the client's
  * timeout.
  */
-public record PreSplitter(Backend backend, OperationRunner runner) {
+public record PreSplitter(AdminCalls calls) {
     /**
      * The new regions start on the stores of their parent, which hold a limited number of replicas.
      */
@@ -22,7 +19,7 @@ public record PreSplitter(Backend backend, OperationRunner runner) {
 
     public void run(long sizeBytes, Supplier<List<Bytes>> sampleKeys) {
         try {
-            long maxBytes = FutureWaiter.read(runner.start(backend::settings)).regionMaxSizeBytes();
+            long maxBytes = new ClusterAdmin(calls).settings().regionMaxSizeBytes();
             if (maxBytes == 0 || sizeBytes <= maxBytes) {
                 return;
             }
@@ -52,8 +49,7 @@ public record PreSplitter(Backend backend, OperationRunner runner) {
 
     private void split(Bytes key, boolean autoMerge) {
         try {
-            FutureWaiter.change(
-                    runner.start(deadline -> backend.splitRegion(key, autoMerge, deadline)));
+            calls.change(deadline -> calls.backend().splitRegion(key, autoMerge, deadline));
         } catch (InvalidRequestException e) {
             // The key is a boundary already, or it is inside a protected prefix.
         }

@@ -2,14 +2,13 @@ package io.flaredb.client.internal.administration;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.operation.ArgumentValidator;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -24,10 +23,10 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 
 /**
  * One manual split or merge. After a lost response, the placement driver's routes show whether it
@@ -39,25 +38,22 @@ final class RangeChange {
 
     private static final int MAX_ALIGNMENTS = 3;
 
+    private final AdminCalls calls;
     private final Backend backend;
-    private final OperationRunner runner;
     private final Deadline deadline;
 
-    RangeChange(Backend backend, OperationRunner runner) {
-        this.backend = backend;
-        this.runner = runner;
-        this.deadline = FutureWaiter.read(runner.start(CompletableFuture::completedFuture));
+    RangeChange(AdminCalls calls) {
+        this.calls = calls;
+        this.backend = calls.backend();
+        this.deadline = calls.read(CompletableFuture::completedFuture);
     }
 
     long split(Bytes key) {
-        String problem = SizeLimits.keyProblem(key.size());
-        if (problem != null) {
-            throw new InvalidRequestException(problem);
-        }
+        ArgumentValidator.checkKey(key);
         return execute(
                 () -> {
                     SplitRegionResponse halves =
-                            change(() -> backend.splitRegion(key, false, deadline));
+                            change(limit -> backend.splitRegion(key, false, limit));
                     awaitRoutes(List.of(halves.getLeft(), halves.getRight()));
                     return halves.getRight().getId();
                 },
@@ -101,7 +97,7 @@ final class RangeChange {
             } else {
                 moveReplicas(right, left.peerStoreIds());
             }
-            return change(() -> backend.mergeRegion(left, right.id(), deadline));
+            return change(limit -> backend.mergeRegion(left, right.id(), limit));
         } catch (RequestRejectedException e) {
             List<RegionInfo> regions = regions();
             RegionInfo newLeft = require(regions, left.id());
@@ -138,12 +134,11 @@ final class RangeChange {
                 region.peerStoreIds().stream().filter(id -> !storeIds.contains(id)).iterator();
         while (added.hasNext() || removed.hasNext()) {
             if (added.hasNext()) {
-                change(() -> remote.regionAdmin().addPeer(region.id(), added.next(), deadline));
+                change(limit -> remote.regionAdmin().addPeer(region.id(), added.next(), limit));
             }
             if (removed.hasNext()) {
-                change(() ->
-                        remote.regionAdmin()
-                                .removePeer(region.id(), removed.next(), false, deadline));
+                change(limit ->
+                        remote.regionAdmin().removePeer(region.id(), removed.next(), false, limit));
             }
         }
     }
@@ -208,11 +203,11 @@ final class RangeChange {
     }
 
     private List<RegionInfo> regions() {
-        return FutureWaiter.read(runner.start(unused -> backend.regions(deadline)));
+        return FutureWaiter.read(calls.runner().start(deadline, backend::regions));
     }
 
     @CanIgnoreReturnValue
-    private <T extends @Nullable Object> T change(Supplier<CompletableFuture<T>> request) {
-        return FutureWaiter.change(runner.start(unused -> request.get()));
+    private <T> T change(Function<Deadline, CompletableFuture<T>> request) {
+        return FutureWaiter.change(calls.runner().start(deadline, request));
     }
 }

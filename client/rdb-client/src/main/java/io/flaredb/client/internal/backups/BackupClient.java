@@ -11,11 +11,13 @@ import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.backup.Backups;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
+import io.flaredb.client.internal.administration.AdminCalls;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
@@ -31,7 +33,7 @@ public final class BackupClient implements Backups {
     private final Supplier<Snapshot> snapshots;
 
     public BackupClient(Backend backend, OperationRunner runner, Supplier<Snapshot> snapshots) {
-        this.cluster = new BackupRpcs(backend, runner);
+        this.cluster = new BackupRpcs(new AdminCalls(backend, runner));
         this.snapshots = snapshots;
     }
 
@@ -53,7 +55,7 @@ public final class BackupClient implements Backups {
         long id = new SecureRandom().nextLong(1, Long.MAX_VALUE);
         try (BackupWriter out = new BackupWriter(storage, id, BackupWriter.FILE_BYTES)) {
             BackupManifest.Builder manifest =
-                    BackupManifest.newBuilder().setClusterId(cluster.clusterId());
+                    BackupManifest.newBuilder().setClusterId(cluster.admin().clusterId());
             BackupChain base = new BackupChain(List.of());
             if (options.base().isPresent()) {
                 manifest.setBasePath(pathToBase(storage, options.base().get()));
@@ -67,7 +69,8 @@ public final class BackupClient implements Backups {
                             settings.protectedPrefixes().stream()
                                     .map(KvMessageMapper::toProto)
                                     .toList());
-            ExportPolicyResponse exported = cluster.exportPolicy();
+            ExportPolicyResponse exported =
+                    cluster.calls().queryPd(AuthGrpc.getExportPolicyMethod());
             manifest.setPolicy(exported.getPolicy()).setCreatedMs(exported.getClockMs());
             try (Snapshot snapshot = snapshots.get();
                     ChainReader older = new ChainReader(base)) {

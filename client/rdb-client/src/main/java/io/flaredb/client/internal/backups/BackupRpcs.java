@@ -5,16 +5,12 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.internal.administration.AdminCalls;
 import io.flaredb.client.internal.administration.ClusterAdmin;
-import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.snapshot.PinnedSender;
-import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AuthGrpc;
-import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.kv.ExportExtensionsRequest;
 import io.flaredb.proto.kv.ExportExtensionsResponse;
@@ -23,15 +19,15 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RestoreRegionRequest;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecordBackupRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
-import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Sends the requests of a backup or restore. Each has the client's timeout. Thread-safe. */
-record BackupRpcs(Backend backend, OperationRunner runner) {
+record BackupRpcs(AdminCalls calls) {
     /** A region and its response to GetRestoreState. */
     record RegionState(
             KeyRange range,
@@ -57,8 +53,9 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
     }
 
     private RegionState regionAt(Bytes key) {
-        return call(deadline ->
-                backend.kv()
+        return calls.read(deadline ->
+                calls.backend()
+                        .kv()
                         .read(
                                 KvMethod.GET_RESTORE_STATE,
                                 key,
@@ -78,7 +75,7 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
 
     /** Reads the entries of all extensions from a snapshot, one page per step of the iterator. */
     Iterable<ExportExtensionsResponse> extensionPages(long timestamp, boolean countOnly) {
-        KvSender pinned = new PinnedSender(backend.kv(), timestamp);
+        KvSender pinned = new PinnedSender(calls.backend().kv(), timestamp);
         return () ->
                 new AbstractIterator<>() {
                     private Bytes start = Namespace.ALL.startInclusive();
@@ -88,26 +85,23 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
                         if (!Namespace.ALL.contains(start)) {
                             return endOfData();
                         }
-                        ExportExtensionsResponse page = exportPage(pinned, start, countOnly);
+                        var request =
+                                ExportExtensionsRequest.newBuilder()
+                                        .setStartKey(KvMessageMapper.toProto(start))
+                                        .setCountOnly(countOnly)
+                                        .build();
+                        Bytes key = Namespace.routingKey(start);
+                        ExportExtensionsResponse page =
+                                calls.read(deadline ->
+                                        pinned.read(
+                                                KvMethod.EXPORT_EXTENSIONS,
+                                                key,
+                                                request,
+                                                deadline));
                         start = KvMessageMapper.toBytes(page.getResumeKey());
                         return page;
                     }
                 };
-    }
-
-    private ExportExtensionsResponse exportPage(KvSender pinned, Bytes start, boolean countOnly) {
-        return call(deadline ->
-                pinned.read(
-                        KvMethod.EXPORT_EXTENSIONS,
-                        Namespace.routingKey(start),
-                        region ->
-                                ExportExtensionsRequest.newBuilder()
-                                        .setContext(region.context())
-                                        .setStartKey(KvMessageMapper.toProto(start))
-                                        .setCountOnly(countOnly)
-                                        .build(),
-                        (region, page) -> page,
-                        deadline));
     }
 
     /** A region's range and its status after a step. */
@@ -115,50 +109,47 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
 
     /** Sends a step to the region that contains a key. */
     CompletableFuture<StepResult> send(Bytes key, RestoreRegionRequest step) {
-        return runner.start(deadline ->
-                backend.kv()
-                        .read(
-                                KvMethod.RESTORE_REGION,
-                                key,
-                                region -> step.toBuilder().setContext(region.context()).build(),
-                                (region, response) ->
-                                        new StepResult(region.range(), response.getStatus()),
-                                deadline));
+        return calls.runner()
+                .start(deadline ->
+                        calls.backend()
+                                .kv()
+                                .read(
+                                        KvMethod.RESTORE_REGION,
+                                        key,
+                                        region ->
+                                                step.toBuilder()
+                                                        .setContext(region.context())
+                                                        .build(),
+                                        (region, response) ->
+                                                new StepResult(
+                                                        region.range(), response.getStatus()),
+                                        deadline));
     }
 
     Cluster admin() {
-        return new ClusterAdmin(backend, runner);
-    }
-
-    long clusterId() {
-        return call(backend::clusterId);
+        return new ClusterAdmin(calls);
     }
 
     long timestamp() {
-        return call(deadline -> backend.timestamps(1, deadline)).first();
+        return calls.read(deadline -> calls.backend().timestamps(1, deadline)).first();
     }
 
     long advanceTso(AdvanceTsoRequest request) {
-        return call(deadline -> backend.advanceTso(request, deadline)).getTimestamp();
+        return calls.changePd(
+                        PlacementDriverGrpc.getAdvanceTsoMethod(),
+                        request,
+                        "the timestamps may have been advanced")
+                .getTimestamp();
     }
 
     void recordBackup() {
-        call(backend::recordBackup);
-    }
-
-    ExportPolicyResponse exportPolicy() {
-        return call(backend.auth()::exportPolicy);
+        calls.changePd(
+                PlacementDriverGrpc.getRecordBackupMethod(),
+                RecordBackupRequest.getDefaultInstance(),
+                "the backup may have been recorded");
     }
 
     void importPolicy(ImportPolicyRequest.Builder policy) {
-        ImportPolicyRequest template = policy.build();
-        LongFunction<ImportPolicyRequest> request =
-                cluster -> template.toBuilder().setClusterId(cluster).build();
-        call(deadline ->
-                backend.auth().change(AuthGrpc.getImportPolicyMethod(), request, deadline));
-    }
-
-    private <T> T call(Function<Deadline, CompletableFuture<T>> request) {
-        return FutureWaiter.read(runner.start(request));
+        calls.changePolicy(AuthGrpc.getImportPolicyMethod(), policy.build());
     }
 }

@@ -148,7 +148,7 @@ final class RestoreAttempt {
     }
 
     private void preSplit() {
-        PreSplitter splitter = new PreSplitter(cluster.backend(), cluster.runner());
+        PreSplitter splitter = new PreSplitter(cluster.calls());
         long keyBytes =
                 manifest.getDataBytes()
                         - manifest.getNamespacesList().stream()

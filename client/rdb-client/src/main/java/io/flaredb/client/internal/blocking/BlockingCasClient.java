@@ -9,15 +9,12 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
-import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.spi.WriteOutcomes;
-import java.util.Collection;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.Executor;
@@ -25,7 +22,8 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link CasKv} by waiting for the futures of {@link AsyncCasClient}. Thread-safe. */
-public final class BlockingCasClient implements CasKv {
+public final class BlockingCasClient extends BlockingReader<VersionedValue, VersionedEntry>
+        implements CasKv {
     private final AsyncCasClient direct;
     private final AsyncCasKv async;
     private final Executor executor;
@@ -40,6 +38,7 @@ public final class BlockingCasClient implements CasKv {
      */
     public BlockingCasClient(
             AsyncCasClient direct, AsyncCasKv async, Executor executor, @Nullable CasKv stale) {
+        super(direct);
         this.direct = direct;
         this.async = async;
         this.executor = executor;
@@ -61,11 +60,6 @@ public final class BlockingCasClient implements CasKv {
     public IncrementResult increment(Bytes key, long delta, Expiry expiry) {
         return FutureWaiter.write(
                 direct.increment(key, delta, expiry), WriteOutcome.Increment::new, executor);
-    }
-
-    @Override
-    public Optional<VersionedValue> get(Bytes key) {
-        return FutureWaiter.read(direct.get(key));
     }
 
     @Override
@@ -103,26 +97,6 @@ public final class BlockingCasClient implements CasKv {
     @Override
     public void deleteRange(KeyRange range) {
         FutureWaiter.write(direct.deleteRange(range), WriteOutcomes::written, executor);
-    }
-
-    @Override
-    public List<VersionedEntry> scan(KeyRange range, int limit) {
-        return FutureWaiter.read(direct.scan(range, limit));
-    }
-
-    @Override
-    public Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options) {
-        return direct.scanner().iterable(range, options, FutureWaiter::read);
-    }
-
-    @Override
-    public long count(KeyRange range) {
-        return FutureWaiter.read(direct.count(range));
-    }
-
-    @Override
-    public Map<Bytes, VersionedValue> batchGet(Collection<Bytes> keys) {
-        return FutureWaiter.read(direct.batchGet(keys));
     }
 
     @Override

@@ -5,18 +5,14 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AsyncRawKv;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.RawKv;
-import io.flaredb.client.ScanOptions;
 import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.spi.WriteOutcomes;
-import java.util.Collection;
-import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link RawKv} by waiting for the futures of {@link AsyncRawClient}. Thread-safe. */
-public final class BlockingRawClient implements RawKv {
+public final class BlockingRawClient extends BlockingReader<Bytes, KeyValue> implements RawKv {
     private final AsyncRawClient direct;
     private final AsyncRawKv async;
     private final Executor executor;
@@ -31,6 +27,7 @@ public final class BlockingRawClient implements RawKv {
      */
     public BlockingRawClient(
             AsyncRawClient direct, AsyncRawKv async, Executor executor, @Nullable RawKv stale) {
+        super(direct);
         this.direct = direct;
         this.async = async;
         this.executor = executor;
@@ -40,11 +37,6 @@ public final class BlockingRawClient implements RawKv {
     @Override
     public void put(Bytes key, Bytes value) {
         FutureWaiter.write(direct.put(key, value), WriteOutcomes::written, executor);
-    }
-
-    @Override
-    public Optional<Bytes> get(Bytes key) {
-        return FutureWaiter.read(direct.get(key));
     }
 
     @Override
@@ -60,26 +52,6 @@ public final class BlockingRawClient implements RawKv {
     @Override
     public void deleteRange(KeyRange range) {
         FutureWaiter.write(direct.deleteRange(range), WriteOutcomes::written, executor);
-    }
-
-    @Override
-    public List<KeyValue> scan(KeyRange range, int limit) {
-        return FutureWaiter.read(direct.scan(range, limit));
-    }
-
-    @Override
-    public Iterable<KeyValue> scan(KeyRange range, ScanOptions options) {
-        return direct.scanner().iterable(range, options, FutureWaiter::read);
-    }
-
-    @Override
-    public long count(KeyRange range) {
-        return FutureWaiter.read(direct.count(range));
-    }
-
-    @Override
-    public Map<Bytes, Bytes> batchGet(Collection<Bytes> keys) {
-        return FutureWaiter.read(direct.batchGet(keys));
     }
 
     @Override

@@ -12,14 +12,8 @@ import io.flaredb.client.watch.Watches;
 import java.util.concurrent.Flow;
 
 /** Implements {@link Watches} by waiting for the futures of {@link AsyncWatches}. Thread-safe. */
-public final class BlockingWatchClient implements Watches {
-    private final AsyncWatches direct;
-    private final AsyncWatchClient async;
-
-    public BlockingWatchClient(AsyncWatches direct, AsyncWatchClient async) {
-        this.direct = direct;
-        this.async = async;
-    }
+public record BlockingWatchClient(AsyncWatchClient direct, AsyncWatchClient async)
+        implements Watches {
 
     @Override
     public Watch watch(KeyRange range, WatchOptions options, WatchListener listener) {
@@ -34,10 +28,5 @@ public final class BlockingWatchClient implements Watches {
     @Override
     public Flow.Publisher<WatchEvent> publisher(KeyRange range, WatchOptions options) {
         return async.publisher(range, options);
-    }
-
-    @Override
-    public AsyncWatches async() {
-        return async;
     }
 }

@@ -71,13 +71,12 @@ final class CallerRunsExecutor implements Executor {
      * between compare-and-swap attempts, so no write is in flight at that time.
      */
     private static <T> CompletableFuture<T> mapFunctionFailure(CompletableFuture<T> update) {
-        return update.exceptionallyCompose(error -> {
-            Throwable cause = Futures.unwrap(error);
-            return CompletableFuture.failedFuture(
-                    cause instanceof FlareDbException
-                            ? cause
-                            : new UnavailableException("the update was abandoned", cause));
-        });
+        return Futures.mapFailure(
+                update,
+                cause ->
+                        cause instanceof FlareDbException
+                                ? cause
+                                : new UnavailableException("the update was abandoned", cause));
     }
 
     /** Rejects new tasks and runs the queued ones, so that the update always completes. */

@@ -9,6 +9,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
 import io.flaredb.client.backup.Backups;
+import io.flaredb.client.internal.administration.AdminCalls;
 import io.flaredb.client.internal.administration.AuthClient;
 import io.flaredb.client.internal.administration.ClusterAdmin;
 import io.flaredb.client.internal.backups.BackupClient;
@@ -24,10 +25,8 @@ import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.AsyncTsoClient;
 import io.flaredb.client.internal.operation.AsyncWatchClient;
 import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
 import io.flaredb.client.internal.recipe.RecipeClient;
 import io.flaredb.client.internal.remote.RemoteBackend;
-import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.snapshot.SnapshotClient;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
@@ -57,20 +56,9 @@ public final class DefaultFlareDb implements FlareDb {
     private final ClientResources shared;
     private final FlareDbOptions options;
     private final boolean isView;
+    private final OperationRunner direct;
     private final RawKv raw;
     private final CasKv cas;
-    private final TransactionRunner transactions;
-    private final TransactionRunner asyncTransactions;
-    private final Executor executor;
-    private final Watches watches;
-    private final Leases leases;
-    private final RecipeClient recipes;
-    private final Tso tso;
-    private final SnapshotClient snapshots;
-    private final Cluster cluster;
-    private final Auth auth;
-    private final Backups backups;
-    private final ExtensionClient extensions;
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions requested) {
@@ -136,91 +124,50 @@ public final class DefaultFlareDb implements FlareDb {
         this.shared = shared;
         this.options = options;
         this.isView = isView;
-        this.executor = options.executor();
-        Backend backend = shared.backend;
-        RetryLoop retry = shared.retry;
-        PerKeyUpdateQueue updates = shared.updates;
-        OperationRunner direct = OperationRunner.direct(options, shared.lifecycle);
-        OperationRunner dispatching = direct.dispatching();
-        KvSender kv = backend.kv();
-        KvSender coordinationKv = backend.coordinationKv();
-        Function<KvSender, RawKv> rawOver =
-                sender ->
-                        new BlockingRawClient(
-                                new AsyncRawClient(sender.forBlockingCallers(), direct),
-                                new AsyncRawClient(sender, dispatching),
-                                executor,
-                                null);
-        this.raw =
-                new BlockingRawClient(
-                        new AsyncRawClient(kv.forBlockingCallers(), direct),
-                        new AsyncRawClient(kv, dispatching),
-                        executor,
-                        rawOver.apply(kv.stale()));
-        Function<KvSender, CasKv> casOver =
-                sender ->
-                        new BlockingCasClient(
-                                new AsyncCasClient(
-                                        sender.forBlockingCallers(),
-                                        kv,
-                                        direct,
-                                        retry,
-                                        updates,
-                                        executor),
-                                new AsyncCasClient(
-                                        sender, kv, dispatching, retry, updates, executor),
-                                executor,
-                                null);
-        this.cas =
-                new BlockingCasClient(
-                        new AsyncCasClient(
-                                kv.forBlockingCallers(), kv, direct, retry, updates, executor),
-                        new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
-                        executor,
-                        casOver.apply(kv.stale()));
-        this.transactions =
-                new TransactionRunner(
-                        backend,
-                        new AsyncCasClient(
-                                kv.forBlockingCallers(), kv, direct, retry, updates, executor),
-                        direct,
-                        retry,
-                        shared.conflicts,
-                        Runnable::run);
-        this.asyncTransactions =
-                new TransactionRunner(
-                        backend,
-                        new AsyncCasClient(kv, kv, direct, retry, updates, executor),
-                        dispatching,
-                        retry,
-                        shared.conflicts,
-                        executor);
-        var directWatches = new AsyncWatchClient(shared.watchManager, direct);
-        this.watches =
-                new BlockingWatchClient(
-                        directWatches, new AsyncWatchClient(shared.watchManager, dispatching));
-        this.leases =
-                new BlockingLeaseClient(
-                        new AsyncLeaseClient(coordinationKv, direct, shared.renewer),
-                        new AsyncLeaseClient(
-                                coordinationKv,
-                                direct.dispatchingOn(shared.leaseExecutor),
-                                shared.renewer),
-                        executor);
-        this.recipes = new RecipeClient(shared.recipes, directWatches, direct, options.timeout());
-        this.tso =
-                new BlockingTsoClient(
-                        new AsyncTsoClient(backend, direct),
-                        new AsyncTsoClient(backend, dispatching));
-        this.snapshots = new SnapshotClient(kv, direct, dispatching, casOver, rawOver);
-        this.backups = new BackupClient(backend, direct, this::snapshot);
-        this.extensions = new ExtensionClient(backend, direct);
-        this.auth = new AuthClient(backend.auth(), direct);
-        this.cluster = new ClusterAdmin(backend, direct);
+        this.direct = OperationRunner.direct(options, shared.lifecycle);
+        KvSender kv = shared.backend.kv();
+        this.raw = rawOver(kv, rawOver(kv.stale(), null));
+        this.cas = casOver(kv, casOver(kv.stale(), null));
     }
 
-    ExtensionClient extensions() {
-        return extensions;
+    private RawKv rawOver(KvSender kv, @Nullable RawKv stale) {
+        return new BlockingRawClient(
+                new AsyncRawClient(kv.forBlockingCallers(), direct),
+                new AsyncRawClient(kv, direct.dispatching()),
+                options.executor(),
+                stale);
+    }
+
+    private CasKv casOver(KvSender kv, @Nullable CasKv stale) {
+        return new BlockingCasClient(
+                asyncCas(kv.forBlockingCallers(), direct),
+                asyncCas(kv, direct.dispatching()),
+                options.executor(),
+                stale);
+    }
+
+    private AsyncCasClient asyncCas(KvSender kv, OperationRunner runner) {
+        return new AsyncCasClient(
+                kv, shared.backend.kv(), runner, shared.retry, shared.updates, options.executor());
+    }
+
+    private TransactionRunner transactions(
+            KvSender reads, OperationRunner runner, Executor readExecutor) {
+        return new TransactionRunner(
+                shared.backend,
+                asyncCas(reads, direct),
+                runner,
+                shared.retry,
+                shared.conflicts,
+                readExecutor);
+    }
+
+    private SnapshotClient snapshots() {
+        return new SnapshotClient(shared.backend.kv(), direct, this::asyncCas);
+    }
+
+    AdminCalls adminCalls() {
+        return new AdminCalls(shared.backend, direct);
     }
 
     @Override
@@ -240,58 +187,71 @@ public final class DefaultFlareDb implements FlareDb {
 
     @Override
     public <T extends @Nullable Object> Committed<T> transaction(Function<Transaction, T> body) {
-        return BlockingTransaction.run(transactions, body, executor);
+        KvSender reads = shared.backend.kv().forBlockingCallers();
+        return BlockingTransaction.run(
+                transactions(reads, direct, Runnable::run), body, options.executor());
     }
 
     @Override
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> transactionAsync(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body) {
-        return asyncTransactions.run(body, executor);
+        return transactions(shared.backend.kv(), direct.dispatching(), options.executor())
+                .run(body, options.executor());
     }
 
     @Override
     public Watches watches() {
-        return watches;
+        return new BlockingWatchClient(
+                new AsyncWatchClient(shared.watchManager, direct),
+                new AsyncWatchClient(shared.watchManager, direct.dispatching()));
     }
 
     @Override
     public Leases leases() {
-        return leases;
+        KvSender kv = shared.backend.coordinationKv();
+        return new BlockingLeaseClient(
+                new AsyncLeaseClient(kv, direct, shared.renewer),
+                new AsyncLeaseClient(
+                        kv, direct.dispatchingOn(shared.leaseExecutor), shared.renewer),
+                options.executor());
     }
 
     @Override
     public Snapshot snapshot(KeyRange range, Duration lifetime) {
-        return snapshots.open(range, lifetime);
+        return snapshots().open(range, lifetime);
     }
 
     @Override
     public CompletableFuture<Snapshot> snapshotAsync(KeyRange range, Duration lifetime) {
-        return snapshots.openAsync(range, lifetime);
+        return snapshots().openAsync(range, lifetime);
     }
 
     @Override
     public Recipes recipes() {
-        return recipes;
+        var watches = new AsyncWatchClient(shared.watchManager, direct);
+        return new RecipeClient(shared.recipes, watches, direct, options.timeout());
     }
 
     @Override
     public Tso tso() {
-        return tso;
+        return new BlockingTsoClient(
+                new AsyncTsoClient(shared.backend, direct),
+                new AsyncTsoClient(shared.backend, direct.dispatching()));
     }
 
     @Override
     public Cluster cluster() {
-        return cluster;
+        return new ClusterAdmin(adminCalls());
     }
 
     @Override
     public Backups backups() {
-        return backups;
+        return new BackupClient(shared.backend, direct, this::snapshot);
     }
 
     @Override
     public Auth auth() {
-        return auth;
+        return new AuthClient(adminCalls());
     }
 
     @Override

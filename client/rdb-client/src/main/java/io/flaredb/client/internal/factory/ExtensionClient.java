@@ -3,14 +3,12 @@ package io.flaredb.client.internal.factory;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.administration.AdminCalls;
+import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.KvMessageMapper;
-import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.proto.kv.ExtensionRequest;
-import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import java.util.List;
@@ -20,18 +18,11 @@ import java.util.List;
  * deduplication of a client. Only the administrative commands of extensions and the console use it.
  * Thread-safe.
  */
-public final class ExtensionClient {
-    private final Backend backend;
-    private final OperationRunner runner;
-
-    ExtensionClient(Backend backend, OperationRunner runner) {
-        this.backend = backend;
-        this.runner = runner;
-    }
+public record ExtensionClient(AdminCalls calls) {
 
     /** Returns a sender that shares the connections, the identity and the timeout of a client. */
     public static ExtensionClient of(FlareDb db) {
-        return ((DefaultFlareDb) db).extensions();
+        return new ExtensionClient(((DefaultFlareDb) db).adminCalls());
     }
 
     /** Reads linearizably, and returns the payload of the response. */
@@ -44,40 +35,30 @@ public final class ExtensionClient {
      * reads.
      */
     public ByteString read(Namespace namespace, ByteString payload, RegionContext user) {
-        return FutureWaiter.read(
-                runner.start(deadline ->
-                        backend.kv()
-                                .read(
-                                        KvMethod.EXTENSION_SCAN,
-                                        namespace.prefix(),
-                                        region ->
-                                                request(namespace, payload)
-                                                        .setContext(region.context())
-                                                        .mergeContext(user)
-                                                        .build(),
-                                        (region, response) -> response.getPayload(),
-                                        deadline)));
+        KvSender kv = new ContextSender(() -> user, calls.backend().kv());
+        ExtensionRequest request = request(namespace, payload);
+        return calls.read(deadline ->
+                        kv.read(KvMethod.EXTENSION_SCAN, namespace.prefix(), request, deadline))
+                .getPayload();
     }
 
     /** Applies a write at most once, and returns the payload of the response. */
     public ByteString write(Namespace namespace, ByteString payload) {
-        KvWrite<ExtensionRequest, ExtensionResponse, ByteString> write =
-                new KvWrite<>(
-                        KvMethod.EXTENSION_WRITE,
-                        List.of(namespace.prefix()),
-                        (region, id) ->
-                                request(namespace, payload)
-                                        .setContext(region.context())
-                                        .setRequestId(id)
-                                        .build(),
-                        ExtensionResponse::getPayload,
-                        response -> WriteOutcomes.written(null));
-        return FutureWaiter.change(runner.start(deadline -> backend.kv().write(write, deadline)));
+        KvSender kv = calls.backend().kv();
+        return calls.change(deadline ->
+                        kv.write(
+                                KvMethod.EXTENSION_WRITE,
+                                List.of(namespace.prefix()),
+                                request(namespace, payload),
+                                WriteOutcomes::written,
+                                deadline))
+                .getPayload();
     }
 
-    private static ExtensionRequest.Builder request(Namespace namespace, ByteString payload) {
+    private static ExtensionRequest request(Namespace namespace, ByteString payload) {
         return ExtensionRequest.newBuilder()
                 .setKey(KvMessageMapper.toProto(namespace.prefix()))
-                .setPayload(payload);
+                .setPayload(payload)
+                .build();
     }
 }

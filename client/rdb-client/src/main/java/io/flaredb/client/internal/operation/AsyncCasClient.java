@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.operation;
 
-import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.Bytes;
@@ -26,13 +25,13 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasExpireRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -41,7 +40,6 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.TransactionPriority;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -56,11 +54,9 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
-public final class AsyncCasClient implements AsyncCasKv {
-    private final KvSender kv;
+public final class AsyncCasClient extends KeySpaceReader<VersionedValue, VersionedEntry>
+        implements AsyncCasKv {
     private final KvSender leaderKv;
-    private final OperationRunner runner;
-    private final RangeScanner<VersionedEntry> scanner;
     private final RetryLoop retry;
     private final PerKeyUpdateQueue updates;
     private final Executor functionExecutor;
@@ -78,19 +74,9 @@ public final class AsyncCasClient implements AsyncCasKv {
             RetryLoop retry,
             PerKeyUpdateQueue updates,
             Executor functionExecutor) {
-        this.kv = kv;
+        super(kv, runner, "cas_scan");
         this.leaderKv = leaderKv;
-        this.runner = runner;
-        this.scanner =
-                new RangeScanner<>(
-                        runner,
-                        "cas_scan",
-                        options ->
-                                ScanPager.casPages(
-                                        kv,
-                                        options.reverse(),
-                                        options.keysOnly(),
-                                        KvMessageMapper::toEntry));
+
         this.retry = retry;
         this.updates = updates;
         this.functionExecutor = functionExecutor;
@@ -427,13 +413,17 @@ public final class AsyncCasClient implements AsyncCasKv {
     }
 
     @Override
-    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
-        return scanner.scan(range, limit);
-    }
-
-    @Override
-    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
-        return scanner.scan(range, options);
+    ScanPager.PageReader<VersionedEntry> pages(ScanOptions options) {
+        var request =
+                CasScanRequest.newBuilder()
+                        .setReverse(options.reverse())
+                        .setKeysOnly(options.keysOnly());
+        return ScanPager.scan(
+                kv,
+                KvMethod.CAS_SCAN,
+                request.build(),
+                response ->
+                        response.getEntriesList().stream().map(KvMessageMapper::toEntry).toList());
     }
 
     /** Returns a client whose reads reserve their keys. */
@@ -450,10 +440,6 @@ public final class AsyncCasClient implements AsyncCasKv {
     private static KvSender withPriority(KvSender sender, Supplier<TransactionPriority> priority) {
         return new ContextSender(
                 () -> RegionContext.newBuilder().setPriority(priority.get()).build(), sender);
-    }
-
-    public RangeScanner<VersionedEntry> scanner() {
-        return scanner;
     }
 
     @Override
@@ -475,25 +461,13 @@ public final class AsyncCasClient implements AsyncCasKv {
     /** Reads keys as part of another operation. */
     public CompletableFuture<Map<Bytes, VersionedValue>> readAll(
             Collection<Bytes> keys, Deadline deadline) {
-        return new BatchReader<>(
+        return BatchReader.ofBatchGet(
                         kv,
                         KvMethod.CAS_BATCH_GET,
-                        (context, part) ->
-                                CasBatchGetRequest.newBuilder()
-                                        .setContext(context)
-                                        .addAllKeys(part)
-                                        .build(),
-                        AsyncCasClient::toChunk,
+                        CasBatchGetResponse::getEntriesList,
+                        entry -> entry.getKey(),
                         deadline)
-                .read(keys);
-    }
-
-    private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {
-        Map<Bytes, VersionedValue> found = new HashMap<>();
-        for (var entry : response.getEntriesList()) {
-            found.put(toBytes(entry.getKey()), KvMessageMapper.toValue(entry));
-        }
-        return new BatchReader.Chunk<>(found, response.getKeysDone());
+                .read(keys, KvMessageMapper::toValue);
     }
 
     /** Sends the requests of one update. */

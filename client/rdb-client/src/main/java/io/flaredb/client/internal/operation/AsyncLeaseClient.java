@@ -9,10 +9,10 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
@@ -31,31 +31,20 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Implements the lease operations for both remote and embedded backends. Thread-safe. */
-public final class AsyncLeaseClient implements AsyncLeases {
+/**
+ * Implements the lease operations for both remote and embedded backends. Thread-safe.
+ *
+ * @param kv its reads must never be stale and never block
+ */
+public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer)
+        implements AsyncLeases {
     /** Small, because each revocation sends a request to every region. */
     private static final int CONCURRENT_REVOCATIONS = 16;
 
-    private final KvSender kv;
-    private final OperationRunner runner;
-    private final LeaseRenewer renewer;
-
     /** Knowing a lease's ID allows attaching keys to it, so IDs must be hard to guess. */
-    private final SecureRandom random = new SecureRandom();
-
-    /**
-     * Creates the client.
-     *
-     * @param kv its reads must never be stale and never block
-     */
-    public AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer) {
-        this.kv = kv;
-        this.runner = runner;
-        this.renewer = renewer;
-    }
+    private static final SecureRandom RANDOM = new SecureRandom();
 
     @Override
     public CompletableFuture<Lease> grant(Duration ttl) {
@@ -64,8 +53,9 @@ public final class AsyncLeaseClient implements AsyncLeases {
 
     /** Grants a lease whose ID has a tag in place of the last of its random bytes. */
     public CompletableFuture<Lease> grant(Duration ttl, Bytes tag) {
-        return startManaged(
+        return runner.startResource(
                 "lease_grant",
+                Lease::abandon,
                 deadline -> {
                     long sentAt = renewer.now();
                     Duration rounded = Duration.ofMillis(ExpiryMapper.toMillis(ttl));
@@ -83,7 +73,7 @@ public final class AsyncLeaseClient implements AsyncLeases {
         long ttlMs = ExpiryMapper.toMillis(ttl);
         ArgumentValidator.checkLeaseTtl(ttlMs);
         byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES - tag.size()];
-        random.nextBytes(bytes);
+        RANDOM.nextBytes(bytes);
         Bytes prefix = Bytes.wrap(bytes).concat(tag);
         return new LeaseRequests(kv, deadline)
                 .grant(prefix, ttlMs)
@@ -103,37 +93,14 @@ public final class AsyncLeaseClient implements AsyncLeases {
 
     @Override
     public CompletableFuture<Lease> keepAlive(LeaseId id) {
-        return startManaged(
+        return runner.startResource(
                 "lease_keep_alive",
+                Lease::abandon,
                 deadline -> {
                     long sentAt = renewer.now();
                     return sendRenewal(id, deadline)
                             .thenCompose(ttl -> manage(id, ttl, sentAt, deadline));
                 });
-    }
-
-    /**
-     * Abandons the lease if the caller has cancelled the future, because it could never be closed.
-     */
-    private CompletableFuture<Lease> startManaged(
-            String name, Function<Deadline, CompletableFuture<Lease>> operation) {
-        CompletableFuture<Lease> managed = new CompletableFuture<>();
-        CompletableFuture<Lease> result =
-                runner.start(
-                        name,
-                        deadline ->
-                                operation
-                                        .apply(deadline)
-                                        .thenApply(lease -> {
-                                            managed.complete(lease);
-                                            return lease;
-                                        }));
-        result.whenComplete((lease, error) -> {
-            if (error != null) {
-                managed.thenAccept(Lease::abandon);
-            }
-        });
-        return result;
     }
 
     /**
@@ -203,25 +170,20 @@ public final class AsyncLeaseClient implements AsyncLeases {
                     }
                     LeaseRequests requests = new LeaseRequests(kv, deadline);
                     return requests.get(List.of(id.bytes()))
-                            .thenCompose(found -> {
-                                LeaseStatus status = found.get(0);
-                                return status.getTtlMs() == 0
-                                        ? CompletableFuture.completedFuture(
-                                                Optional.<LeaseInfo>empty())
-                                        : requests.keys(id.bytes(), maxKeys)
-                                                .thenApply(keys ->
-                                                        Optional.of(toInfo(id, status, keys)));
-                            });
+                            .thenCompose(found -> describe(id, found.get(0), requests, maxKeys));
                 });
     }
 
-    private static LeaseInfo toInfo(LeaseId id, LeaseStatus status, List<Bytes> keys) {
-        return new LeaseInfo(
-                id,
-                Duration.ofMillis(status.getTtlMs()),
-                Duration.ofMillis(status.getRemainingMs()),
-                status.getOwner(),
-                keys);
+    private static CompletableFuture<Optional<LeaseInfo>> describe(
+            LeaseId id, LeaseStatus status, LeaseRequests requests, int maxKeys) {
+        if (status.getTtlMs() == 0) {
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+        Duration ttl = Duration.ofMillis(status.getTtlMs());
+        Duration remaining = Duration.ofMillis(status.getRemainingMs());
+        return requests.keys(id.bytes(), maxKeys)
+                .thenApply(keys ->
+                        Optional.of(new LeaseInfo(id, ttl, remaining, status.getOwner(), keys)));
     }
 
     @Override
@@ -234,11 +196,11 @@ public final class AsyncLeaseClient implements AsyncLeases {
                                 .formatted(limit, SizeLimits.MAX_BATCH_ENTRIES));
             }
             return ScanPager.all(
-                            (range, unusedLimit, first) ->
-                                    new LeaseRequests(kv, first.renewed()).listPage(owner, range),
+                            range ->
+                                    new LeaseRequests(kv, deadline.renewed())
+                                            .listPage(owner, range),
                             idsAfter(after),
-                            limit,
-                            deadline)
+                            limit)
                     .thenApply(leases ->
                             leases.stream().limit(limit).map(AsyncLeaseClient::toSummary).toList());
         });
@@ -280,15 +242,13 @@ public final class AsyncLeaseClient implements AsyncLeases {
         }
 
         CompletableFuture<Long> run() {
-            return ScanPager.all(
-                            (range, unusedLimit, unusedDeadline) ->
+            var pages =
+                    ScanPager.all(
+                            range ->
                                     requests().listPage(owner, range).thenCompose(this::revokePage),
                             KeyRange.ALL,
-                            Long.MAX_VALUE,
-                            deadline)
-                    .thenApply(none -> revoked.get())
-                    .exceptionallyCompose(error ->
-                            CompletableFuture.failedFuture(failure(Futures.unwrap(error))));
+                            Long.MAX_VALUE);
+            return Futures.mapFailure(pages.thenApply(none -> revoked.get()), this::failure);
         }
 
         /** Returns the page without its entries. */
@@ -296,12 +256,7 @@ public final class AsyncLeaseClient implements AsyncLeases {
             CompletableFuture<Void> done = CompletableFuture.allOf();
             for (List<ListedLease> batch :
                     Lists.partition(page.entries(), CONCURRENT_REVOCATIONS)) {
-                done =
-                        done.thenCompose(previous ->
-                                CompletableFuture.allOf(
-                                        batch.stream()
-                                                .map(this::revokeOne)
-                                                .toArray(CompletableFuture<?>[]::new)));
+                done = done.thenCompose(previous -> Futures.forEach(batch, this::revokeOne));
             }
             return done.thenApply(last -> new Page<>(List.of(), page.remaining()));
         }
@@ -325,7 +280,7 @@ public final class AsyncLeaseClient implements AsyncLeases {
                             "some leases of user \"%s\" may remain; repeat the revocation: %s"
                                     .formatted(owner, cause.getMessage()),
                             cause,
-                            () -> run().thenApply(count -> new WriteOutcome.Written()))
+                            () -> run().thenApply(WriteOutcomes::written))
                     : cause;
         }
 

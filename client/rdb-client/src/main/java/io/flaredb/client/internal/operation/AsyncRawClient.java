@@ -12,38 +12,23 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawScanRequest;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /** Implements the raw key-value operations for both remote and embedded backends. Thread-safe. */
-public final class AsyncRawClient implements AsyncRawKv {
-    private final KvSender kv;
-    private final OperationRunner runner;
-    private final RangeScanner<KeyValue> scanner;
+public final class AsyncRawClient extends KeySpaceReader<Bytes, KeyValue> implements AsyncRawKv {
 
     public AsyncRawClient(KvSender kv, OperationRunner runner) {
-        this.kv = kv;
-        this.runner = runner;
-        this.scanner =
-                new RangeScanner<>(
-                        runner,
-                        "raw_scan",
-                        options ->
-                                ScanPager.rawPages(
-                                        kv,
-                                        options.reverse(),
-                                        options.keysOnly(),
-                                        KvMessageMapper::toEntry));
+        super(kv, runner, "raw_scan");
     }
 
     @Override
@@ -122,17 +107,17 @@ public final class AsyncRawClient implements AsyncRawKv {
     }
 
     @Override
-    public CompletableFuture<List<KeyValue>> scan(KeyRange range, int limit) {
-        return scanner.scan(range, limit);
-    }
-
-    @Override
-    public CompletableFuture<List<KeyValue>> scan(KeyRange range, ScanOptions options) {
-        return scanner.scan(range, options);
-    }
-
-    public RangeScanner<KeyValue> scanner() {
-        return scanner;
+    ScanPager.PageReader<KeyValue> pages(ScanOptions options) {
+        var request =
+                RawScanRequest.newBuilder()
+                        .setReverse(options.reverse())
+                        .setKeysOnly(options.keysOnly());
+        return ScanPager.scan(
+                kv,
+                KvMethod.RAW_SCAN,
+                request.build(),
+                response ->
+                        response.getEntriesList().stream().map(KvMessageMapper::toEntry).toList());
     }
 
     @Override
@@ -146,25 +131,13 @@ public final class AsyncRawClient implements AsyncRawKv {
         return runner.start(
                 "raw_batch_get",
                 deadline ->
-                        new BatchReader<>(
+                        BatchReader.ofBatchGet(
                                         kv,
                                         KvMethod.RAW_BATCH_GET,
-                                        (context, part) ->
-                                                RawBatchGetRequest.newBuilder()
-                                                        .setContext(context)
-                                                        .addAllKeys(part)
-                                                        .build(),
-                                        AsyncRawClient::toChunk,
+                                        RawBatchGetResponse::getEntriesList,
+                                        entry -> entry.getKey(),
                                         deadline)
-                                .read(keys));
-    }
-
-    private static BatchReader.Chunk<Bytes> toChunk(RawBatchGetResponse response) {
-        Map<Bytes, Bytes> found = new HashMap<>();
-        for (var entry : response.getEntriesList()) {
-            found.put(toBytes(entry.getKey()), toBytes(entry.getValue()));
-        }
-        return new BatchReader.Chunk<>(found, response.getKeysDone());
+                                .read(keys, entry -> toBytes(entry.getValue())));
     }
 
     @Override

@@ -6,14 +6,7 @@ import io.flaredb.client.tso.TimestampRange;
 import java.util.concurrent.CompletableFuture;
 
 /** Validates timestamp requests and delegates them to the backend. Thread-safe. */
-public final class AsyncTsoClient implements AsyncTso {
-    private final Backend backend;
-    private final OperationRunner runner;
-
-    public AsyncTsoClient(Backend backend, OperationRunner runner) {
-        this.backend = backend;
-        this.runner = runner;
-    }
+public record AsyncTsoClient(Backend backend, OperationRunner runner) implements AsyncTso {
 
     @Override
     public CompletableFuture<Long> next() {

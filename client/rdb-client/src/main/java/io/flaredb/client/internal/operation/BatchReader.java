@@ -1,5 +1,8 @@
 package io.flaredb.client.internal.operation;
 
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+
+import com.google.common.collect.Lists;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
@@ -7,125 +10,122 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RegionContext;
-import java.util.ArrayList;
+import io.flaredb.proto.kv.MessageFields;
 import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 
 /**
- * Executes one batch get: reads from all regions concurrently, and requests again the keys that did
- * not fit in a response or have moved to another region.
+ * Sends a request for a list of keys or lease IDs to their regions.
  *
- * @param <V> the type of the values
+ * @param keysField the field of the request that has the list
+ * @param decoder converts a response, given the keys that were requested
+ * @param <V> the result for one key
  */
-final class BatchReader<Q, R, V> {
+public record BatchReader<Q, R, V>(
+        KvSender kv,
+        KvMethod<Q, R> method,
+        String keysField,
+        BiFunction<List<Bytes>, R, Part<V>> decoder,
+        Deadline deadline) {
     /**
      * The content of one response.
      *
-     * @param keysDone the length of the prefix of the requested keys that the response covers
+     * @param keysDone the keys that were read, including those that do not exist
      */
-    record Chunk<V>(Map<Bytes, V> found, int keysDone) {}
+    public record Part<V>(List<Bytes> keysDone, Map<Bytes, V> found) {}
 
-    private record Progress<V>(Map<Bytes, V> found, List<Bytes> remaining) {}
-
-    private final KvSender kv;
-    private final KvMethod<Q, R> method;
-    private final BiFunction<RegionContext, List<ByteString>, Q> request;
-    private final Function<R, Chunk<V>> decoder;
-    private final Deadline deadline;
-    private final Map<Bytes, V> found = new ConcurrentHashMap<>();
-
-    BatchReader(
+    /**
+     * Returns the reader of a raw or CAS batch get, whose response may cover only the first keys.
+     */
+    public static <Q, R, E> BatchReader<Q, R, E> ofBatchGet(
             KvSender kv,
             KvMethod<Q, R> method,
-            BiFunction<RegionContext, List<ByteString>, Q> request,
-            Function<R, Chunk<V>> decoder,
+            Function<R, List<E>> entries,
+            Function<E, ByteString> keyOf,
             Deadline deadline) {
-        this.kv = kv;
-        this.method = method;
-        this.request = request;
-        this.decoder = decoder;
-        this.deadline = deadline;
+        BiFunction<List<Bytes>, R, Part<E>> decoder =
+                (requested, response) -> {
+                    int done = MessageFields.get(response, "keys_done", Integer.class);
+                    if (done < 1 || done > requested.size()) {
+                        throw new CorruptionException(
+                                "the store reported reading %s of %d requested keys"
+                                        .formatted(
+                                                Integer.toUnsignedString(done), requested.size()));
+                    }
+                    Map<Bytes, E> found = new HashMap<>();
+                    entries.apply(response)
+                            .forEach(entry -> found.put(toBytes(keyOf.apply(entry)), entry));
+                    return new Part<>(requested.subList(0, done), found);
+                };
+        return new BatchReader<>(kv, method, "keys", decoder, deadline);
     }
 
     /** Validates and reads the keys. Returns those that exist, in the order of {@code keys}. */
-    CompletableFuture<Map<Bytes, V>> read(Collection<Bytes> keys) {
+    <T> CompletableFuture<Map<Bytes, T>> read(Collection<Bytes> keys, Function<V, T> mapper) {
         List<Bytes> distinct = List.copyOf(new LinkedHashSet<>(keys));
-        long sizeBytes = 0;
-        for (Bytes key : distinct) {
-            ArgumentValidator.checkKey(key);
-            sizeBytes += key.size();
-        }
-        ArgumentValidator.checkBatch(distinct.size(), sizeBytes);
-        return readAll(distinct).thenApply(done -> inOrder(distinct));
-    }
-
-    private CompletableFuture<Void> readAll(List<Bytes> keys) {
-        return KeyPartitioner.group(kv, keys, Function.identity(), deadline)
-                .thenCompose(groups ->
-                        CompletableFuture.allOf(
-                                groups.stream()
-                                        .map(this::readGroup)
-                                        .toArray(CompletableFuture<?>[]::new)));
-    }
-
-    /** Continues outside the attempt, so that two hedged attempts cannot both continue. */
-    private CompletableFuture<Void> readGroup(List<Bytes> keys) {
-        return kv.read(
-                        method,
-                        keys.get(0),
-                        region ->
-                                request.apply(
-                                        region.context(),
-                                        keys.stream()
-                                                .filter(region.range()::contains)
-                                                .map(KvMessageMapper::toProto)
-                                                .toList()),
-                        (region, response) -> progress(keys, region, decoder.apply(response)),
-                        deadline)
-                .thenCompose(progress -> {
-                    found.putAll(progress.found());
-                    return readAll(progress.remaining());
+        distinct.forEach(ArgumentValidator::checkKey);
+        ArgumentValidator.checkBatch(
+                distinct.size(), distinct.stream().mapToLong(Bytes::size).sum());
+        Map<Bytes, T> found = new ConcurrentHashMap<>();
+        return readAll(distinct, (key, result) -> found.put(key, mapper.apply(result)))
+                .thenApply(done -> {
+                    Map<Bytes, T> ordered = new LinkedHashMap<>();
+                    distinct.forEach(key -> ordered.computeIfAbsent(key, found::get));
+                    return ordered;
                 });
     }
 
-    private Progress<V> progress(List<Bytes> keys, RegionRef region, Chunk<V> chunk) {
-        List<Bytes> remaining = new ArrayList<>();
-        int requested = 0;
-        for (Bytes key : keys) {
-            if (!region.range().contains(key) || ++requested > chunk.keysDone()) {
-                remaining.add(key);
-            }
-        }
-        if (chunk.keysDone() < 1 || chunk.keysDone() > requested) {
-            throw new CorruptionException(
-                    "region "
-                            + Long.toUnsignedString(region.regionId())
-                            + " reported reading "
-                            + Integer.toUnsignedString(chunk.keysDone())
-                            + " of "
-                            + requested
-                            + " requested keys");
-        }
-        return new Progress<>(chunk.found(), remaining);
+    /** Reads from all regions concurrently, and reports each result as soon as it has arrived. */
+    CompletableFuture<Void> readAll(List<Bytes> keys, BiConsumer<Bytes, V> each) {
+        return KeyPartitioner.group(kv, keys, Function.identity(), deadline)
+                .thenCompose(groups -> Futures.forEach(groups, group -> readGroup(group, each)));
     }
 
-    private Map<Bytes, V> inOrder(List<Bytes> keys) {
-        Map<Bytes, V> ordered = new LinkedHashMap<>();
-        for (Bytes key : keys) {
-            V value = found.get(key);
-            if (value != null) {
-                ordered.put(key, value);
-            }
-        }
-        return ordered;
+    /**
+     * Requests again the keys that did not fit in the response or have moved to another region. It
+     * continues outside the attempt, so that two hedged attempts cannot both continue.
+     */
+    private CompletableFuture<Void> readGroup(List<Bytes> keys, BiConsumer<Bytes, V> each) {
+        return readFirstRegion(keys)
+                .thenCompose(part -> {
+                    part.found().forEach(each);
+                    Set<Bytes> done = new HashSet<>(part.keysDone());
+                    return readAll(keys.stream().filter(key -> !done.contains(key)).toList(), each);
+                });
+    }
+
+    /** Sends one request, with those keys that are in the region of the first. */
+    public CompletableFuture<Part<V>> readFirstRegion(List<Bytes> keys) {
+        return kv.read(
+                method,
+                keys.get(0),
+                region -> request(region, keysIn(region, keys)),
+                (region, response) -> decoder.apply(keysIn(region, keys), response),
+                deadline);
+    }
+
+    private Q request(RegionRef region, List<Bytes> keys) {
+        Q empty = MessageFields.empty(method.descriptor().getRequestMarshaller());
+        return MessageFields.with(
+                MessageFields.withContext(empty, region.context()),
+                keysField,
+                Lists.transform(keys, KvMessageMapper::toProto));
+    }
+
+    private static List<Bytes> keysIn(RegionRef region, List<Bytes> keys) {
+        return keys.stream().filter(region.range()::contains).toList();
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.internal.spi.CrossRegionException;
@@ -19,14 +20,7 @@ import java.util.concurrent.CompletableFuture;
  * Executes a validated batch write. A raw batch is split by region. A CAS batch goes to the region
  * of its lowest key, whose leader coordinates the others.
  */
-public final class BatchWriter {
-    private final KvSender kv;
-    private final Deadline deadline;
-
-    public BatchWriter(KvSender kv, Deadline deadline) {
-        this.kv = kv;
-        this.deadline = deadline;
-    }
+public record BatchWriter(KvSender kv, Deadline deadline) {
 
     /** Writes raw keys with one atomic write per region. */
     public CompletableFuture<Void> putAll(List<KeyValue> entries) {
@@ -38,26 +32,23 @@ public final class BatchWriter {
 
     private MultiRegionWrite.Part putInRegion(List<KeyValue> entries) {
         List<Bytes> keys = entries.stream().map(KeyValue::key).toList();
-        CompletableFuture<Void> write =
-                kv.write(
-                        KvWrite.withoutResult(
-                                KvMethod.RAW_BATCH_PUT,
-                                keys,
-                                (region, id) -> {
-                                    CrossRegionException.check(region, keys);
-                                    return RawBatchPutRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .addAllEntries(
-                                                    entries.stream()
-                                                            .map(KvMessageMapper::toProto)
-                                                            .toList())
-                                            .build();
-                                }),
-                        deadline);
+        var write =
+                KvWrite.withoutResult(
+                        KvMethod.RAW_BATCH_PUT,
+                        keys,
+                        (region, id) -> {
+                            CrossRegionException.check(region, keys);
+                            return RawBatchPutRequest.newBuilder()
+                                    .setContext(region.context())
+                                    .setRequestId(id)
+                                    .addAllEntries(
+                                            Lists.transform(entries, KvMessageMapper::toProto))
+                                    .build();
+                        });
         return MultiRegionWrite.Part.ofKeys(
                 keys,
-                MultiRegionWrite.resendAfterSplit(kv, write, () -> putAll(entries), deadline));
+                MultiRegionWrite.resendAfterSplit(
+                        kv, kv.write(write, deadline), () -> putAll(entries), deadline));
     }
 
     /**
@@ -67,18 +58,12 @@ public final class BatchWriter {
      */
     public CompletableFuture<CasBatchResponse> swapAll(
             List<Bytes> keys, List<CasOperation> operations) {
+        var request = CasBatchRequest.newBuilder().addAllOperations(operations).build();
         return kv.write(
-                new KvWrite<>(
-                        KvMethod.CAS_BATCH,
-                        keys,
-                        (region, id) ->
-                                CasBatchRequest.newBuilder()
-                                        .setContext(region.context())
-                                        .setRequestId(id)
-                                        .addAllOperations(operations)
-                                        .build(),
-                        response -> response,
-                        response -> KvMessageMapper.toOutcome(keys, response)),
+                KvMethod.CAS_BATCH,
+                keys,
+                request,
+                response -> KvMessageMapper.toOutcome(keys, response),
                 deadline);
     }
 }

@@ -11,25 +11,22 @@ import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseGrantResponse;
-import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseListRequest;
+import io.flaredb.proto.kv.LeaseListResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.ListedLease;
-import io.flaredb.proto.kv.RegionContext;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,7 +34,6 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
-import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -45,65 +41,37 @@ import org.jspecify.annotations.Nullable;
  * Sends validated lease requests to their regions and combines the responses. The Java API and the
  * store's forwarding share this class.
  */
-public final class LeaseRequests {
-    private final KvSender kv;
-    private final Deadline deadline;
-
-    public LeaseRequests(KvSender kv, Deadline deadline) {
-        this.kv = kv;
-        this.deadline = deadline;
-    }
+public record LeaseRequests(KvSender kv, Deadline deadline) {
 
     /** Grants a lease in the region that contains {@code idPrefix}. */
     public CompletableFuture<LeaseGrantResponse> grant(Bytes idPrefix, long ttlMs) {
+        var request =
+                LeaseGrantRequest.newBuilder()
+                        .setIdPrefix(toProto(idPrefix))
+                        .setTtlMs(ttlMs)
+                        .build();
         return kv.write(
-                new KvWrite<>(
-                        KvMethod.LEASE_GRANT,
-                        List.of(idPrefix),
-                        (region, id) ->
-                                LeaseGrantRequest.newBuilder()
-                                        .setContext(region.context())
-                                        .setRequestId(id)
-                                        .setIdPrefix(toProto(idPrefix))
-                                        .setTtlMs(ttlMs)
-                                        .build(),
-                        response -> response,
-                        ExpiryMapper::toOutcome),
+                KvMethod.LEASE_GRANT,
+                List.of(idPrefix),
+                request,
+                ExpiryMapper::toOutcome,
                 deadline);
     }
 
     /** Renews leases. Returns the TTL of each in milliseconds, or 0 if the lease has ended. */
     public CompletableFuture<List<Long>> keepAlive(List<Bytes> ids) {
-        return new PerLeaseRequest<>(
-                        KvMethod.LEASE_KEEP_ALIVE,
-                        (context, part) ->
-                                LeaseKeepAliveRequest.newBuilder()
-                                        .setContext(context)
-                                        .addAllLeaseIds(part)
-                                        .build(),
-                        LeaseKeepAliveResponse::getTtlMsList)
-                .send(ids);
+        return inOrder(
+                ids, perLease(KvMethod.LEASE_KEEP_ALIVE, LeaseKeepAliveResponse::getTtlMsList));
     }
 
     /** Returns the state of each lease. */
     public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
-        return statusRequest().send(ids);
+        return inOrder(ids, perLease(KvMethod.LEASE_GET, LeaseGetResponse::getLeasesList));
     }
 
     /** Reports the state of each lease as soon as its region has responded. */
     public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
-        return statusRequest().sendByRegion(ids, each);
-    }
-
-    private PerLeaseRequest<LeaseGetRequest, LeaseGetResponse, LeaseStatus> statusRequest() {
-        return new PerLeaseRequest<>(
-                KvMethod.LEASE_GET,
-                (context, part) ->
-                        LeaseGetRequest.newBuilder()
-                                .setContext(context)
-                                .addAllLeaseIds(part)
-                                .build(),
-                LeaseGetResponse::getLeasesList);
+        return perLease(KvMethod.LEASE_GET, LeaseGetResponse::getLeasesList).readAll(ids, each);
     }
 
     /** Ends a lease, and then deletes its keys in all regions, even if it had already ended. */
@@ -113,22 +81,15 @@ public final class LeaseRequests {
 
     /** Like {@link #revoke(Bytes)}, but waits only for the keys in a range. */
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
-        return kv.write(
-                        new KvWrite<>(
-                                KvMethod.LEASE_REVOKE,
-                                List.of(id),
-                                (region, requestId) ->
-                                        LeaseRevokeRequest.newBuilder()
-                                                .setContext(region.context())
-                                                .setRequestId(requestId)
-                                                .setLeaseId(toProto(id))
-                                                .build(),
-                                response -> response,
-                                LeaseRequests::outcomeOf),
-                        deadline)
-                .exceptionallyCompose(error ->
-                        CompletableFuture.failedFuture(
-                                releasingOnResolve(id, keys, Futures.unwrap(error))))
+        var request = LeaseRevokeRequest.newBuilder().setLeaseId(toProto(id)).build();
+        var write =
+                kv.write(
+                        KvMethod.LEASE_REVOKE,
+                        List.of(id),
+                        request,
+                        LeaseRequests::outcomeOf,
+                        deadline);
+        return Futures.mapFailure(write, failure -> releasingOnResolve(id, keys, failure))
                 .thenCompose(response ->
                         releaseEnded(id, keys, outcomeOf(response)).thenApply(outcome -> response));
     }
@@ -150,10 +111,9 @@ public final class LeaseRequests {
                 () -> {
                     var resolution =
                             new LeaseRequests(kv, deadline.forResolution()); // for both steps
-                    return unknown.resolveAsync(Runnable::run)
-                            .exceptionallyCompose(error ->
-                                    CompletableFuture.failedFuture(
-                                            releasingOnResolve(id, keys, Futures.unwrap(error))))
+                    return Futures.mapFailure(
+                                    unknown.resolveAsync(Runnable::run),
+                                    again -> releasingOnResolve(id, keys, again))
                             .thenCompose(outcome -> resolution.releaseEnded(id, keys, outcome));
                 });
     }
@@ -179,167 +139,78 @@ public final class LeaseRequests {
 
     /** Deletes the keys of an ended lease in a range, in all its regions concurrently. */
     public CompletableFuture<Void> release(Bytes id, KeyRange range) {
-        ScanPager.PageReader<Bytes> pages =
-                (remaining, unusedLimit, unusedDeadline) -> releasePage(id, remaining);
+        var request = LeaseReleaseRequest.newBuilder().setLeaseId(toProto(id)).build();
+        Function<KeyRange, CompletableFuture<Page<Bytes>>> pages =
+                rest -> readPage(KvMethod.LEASE_RELEASE, request, rest, response -> List.of());
         return KeyPartitioner.split(kv, range, deadline)
                 .thenCompose(parts ->
-                        CompletableFuture.allOf(
-                                parts.stream()
-                                        .map(part ->
-                                                ScanPager.all(
-                                                        pages, part, Long.MAX_VALUE, deadline))
-                                        .toArray(CompletableFuture<?>[]::new)));
-    }
-
-    private CompletableFuture<Page<Bytes>> releasePage(Bytes id, KeyRange range) {
-        return ScanPager.readPage(
-                kv,
-                KvMethod.LEASE_RELEASE,
-                range,
-                false,
-                (context, part) ->
-                        LeaseReleaseRequest.newBuilder()
-                                .setContext(context)
-                                .setLeaseId(toProto(id))
-                                .setStartKey(toProto(part.startInclusive()))
-                                .setEndKey(toProto(part.endExclusive()))
-                                .build(),
-                response ->
-                        new ScanPager.Chunk<Bytes>(
-                                List.of(), response.hasResumeKey(), response.getResumeKey()),
-                deadline);
+                        Futures.forEach(parts, part -> ScanPager.all(pages, part, Long.MAX_VALUE)));
     }
 
     /** Reads the first page of the leases with IDs in a range. A null owner selects all leases. */
     public CompletableFuture<Page<ListedLease>> listPage(@Nullable String owner, KeyRange range) {
-        return ScanPager.readPage(
-                kv,
-                KvMethod.LEASE_LIST,
-                range,
-                false,
-                (context, part) -> {
-                    var request =
-                            LeaseListRequest.newBuilder()
-                                    .setContext(context)
-                                    .setStartKey(toProto(part.startInclusive()))
-                                    .setEndKey(toProto(part.endExclusive()));
-                    return (owner == null ? request : request.setOwner(owner)).build();
-                },
-                response ->
-                        new ScanPager.Chunk<>(
-                                response.getLeasesList(),
-                                response.hasResumeKey(),
-                                response.getResumeKey()),
-                deadline);
+        var request = LeaseListRequest.newBuilder();
+        if (owner != null) {
+            request.setOwner(owner);
+        }
+        return readPage(
+                KvMethod.LEASE_LIST, request.build(), range, LeaseListResponse::getLeasesList);
     }
 
     /** Reads the first page of the keys in a range that are attached to a lease. */
-    public CompletableFuture<Page<Bytes>> keysPage(Bytes id, KeyRange range) {
+    public CompletableFuture<Page<ByteString>> keysPage(Bytes id, KeyRange range) {
+        var request = LeaseKeysRequest.newBuilder().setLeaseId(toProto(id)).build();
+        return readPage(KvMethod.LEASE_KEYS, request, range, LeaseKeysResponse::getKeysList);
+    }
+
+    private <Q, R, E> CompletableFuture<Page<E>> readPage(
+            KvMethod<Q, R> method, Q request, KeyRange range, Function<R, List<E>> entries) {
         return ScanPager.readPage(
-                kv,
-                KvMethod.LEASE_KEYS,
-                range,
-                false,
-                (context, part) ->
-                        LeaseKeysRequest.newBuilder()
-                                .setContext(context)
-                                .setLeaseId(toProto(id))
-                                .setStartKey(toProto(part.startInclusive()))
-                                .setEndKey(toProto(part.endExclusive()))
-                                .build(),
-                response ->
-                        new ScanPager.Chunk<>(
-                                response.getKeysList().stream()
-                                        .map(KvMessageMapper::toBytes)
-                                        .toList(),
-                                response.hasResumeKey(),
-                                response.getResumeKey()),
-                deadline);
+                kv, method, request, range, /* reverse= */ false, entries, deadline);
     }
 
     /** Reads the first keys of a lease. Each page gets the full timeout. */
     CompletableFuture<List<Bytes>> keys(Bytes id, int limit) {
         return ScanPager.all(
-                        (remaining, unusedLimit, first) ->
-                                new LeaseRequests(kv, first.renewed()).keysPage(id, remaining),
+                        rest -> new LeaseRequests(kv, deadline.renewed()).keysPage(id, rest),
                         KeyRange.ALL,
-                        limit,
-                        deadline)
-                .thenApply(keys -> keys.stream().limit(limit).toList());
+                        limit)
+                .thenApply(
+                        keys -> keys.stream().limit(limit).map(KvMessageMapper::toBytes).toList());
     }
 
-    /** A request that has one result for each of its lease IDs, which may be in several regions. */
-    private final class PerLeaseRequest<Q, R, T> {
-        private final KvMethod<Q, R> method;
-        private final BiFunction<RegionContext, List<ByteString>, Q> request;
-        private final Function<R, List<T>> decoder;
+    /** Returns the reader of an RPC that has one result for each of its lease IDs. */
+    private <Q, R, T> BatchReader<Q, R, T> perLease(
+            KvMethod<Q, R> method, Function<R, List<T>> results) {
+        return new BatchReader<>(
+                kv,
+                method,
+                "lease_ids",
+                (ids, response) -> byId(ids, results.apply(response)),
+                deadline);
+    }
 
-        PerLeaseRequest(
-                KvMethod<Q, R> method,
-                BiFunction<RegionContext, List<ByteString>, Q> request,
-                Function<R, List<T>> decoder) {
-            this.method = method;
-            this.request = request;
-            this.decoder = decoder;
+    private static <T> BatchReader.Part<T> byId(List<Bytes> ids, List<T> values) {
+        if (values.size() != ids.size()) {
+            throw new CorruptionException(
+                    "the store returned "
+                            + values.size()
+                            + " results for "
+                            + ids.size()
+                            + " leases");
         }
+        Map<Bytes, T> found = new HashMap<>();
+        for (int i = 0; i < ids.size(); i++) {
+            found.put(ids.get(i), values.get(i));
+        }
+        return new BatchReader.Part<>(ids, found);
+    }
 
-        /** Returns the results in the order of the IDs. */
-        CompletableFuture<List<T>> send(List<Bytes> ids) {
-            Map<Bytes, T> results = new ConcurrentHashMap<>();
-            return sendByRegion(ids.stream().distinct().toList(), results::put)
-                    .thenApply(done ->
-                            ids.stream()
-                                    .map(id -> Objects.requireNonNull(results.get(id)))
-                                    .toList());
-        }
-
-        private CompletableFuture<Void> sendByRegion(List<Bytes> ids, BiConsumer<Bytes, T> each) {
-            return KeyPartitioner.group(kv, ids, id -> id, deadline)
-                    .thenCompose(groups ->
-                            CompletableFuture.allOf(
-                                    groups.stream()
-                                            .map(group -> sendGroup(group, each))
-                                            .toArray(CompletableFuture<?>[]::new)));
-        }
-
-        /** Sends the IDs that are in the region of the first one, and then any others. */
-        private CompletableFuture<Void> sendGroup(List<Bytes> ids, BiConsumer<Bytes, T> each) {
-            return kv.read(
-                            method,
-                            ids.get(0),
-                            region ->
-                                    request.apply(
-                                            region.context(),
-                                            idsIn(region, ids).stream()
-                                                    .map(KvMessageMapper::toProto)
-                                                    .toList()),
-                            (region, response) -> byId(idsIn(region, ids), decoder.apply(response)),
-                            deadline)
-                    .thenCompose(part -> {
-                        part.forEach(each);
-                        return sendByRegion(
-                                ids.stream().filter(id -> !part.containsKey(id)).toList(), each);
-                    });
-        }
-
-        private List<Bytes> idsIn(RegionRef region, List<Bytes> ids) {
-            return ids.stream().filter(region.range()::contains).toList();
-        }
-
-        private Map<Bytes, T> byId(List<Bytes> ids, List<T> values) {
-            if (values.size() != ids.size()) {
-                throw new CorruptionException(
-                        "the store returned "
-                                + values.size()
-                                + " results for "
-                                + ids.size()
-                                + " leases");
-            }
-            Map<Bytes, T> part = new HashMap<>();
-            for (int i = 0; i < ids.size(); i++) {
-                part.put(ids.get(i), values.get(i));
-            }
-            return part;
-        }
+    private static <T> CompletableFuture<List<T>> inOrder(
+            List<Bytes> ids, BatchReader<?, ?, T> reader) {
+        Map<Bytes, T> results = new ConcurrentHashMap<>();
+        return reader.readAll(ids.stream().distinct().toList(), results::put)
+                .thenApply(done ->
+                        ids.stream().map(id -> Objects.requireNonNull(results.get(id))).toList());
     }
 }

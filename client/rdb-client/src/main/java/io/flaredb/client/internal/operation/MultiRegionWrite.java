@@ -45,11 +45,8 @@ final class MultiRegionWrite {
         if (parts.size() == 1) {
             return parts.get(0).write();
         }
-        return CompletableFuture.allOf(
-                        parts.stream().map(Part::write).toArray(CompletableFuture<?>[]::new))
-                .exceptionally(error -> {
-                    throw combinedFailure(parts, Futures.unwrap(error));
-                });
+        return Futures.mapFailure(
+                Futures.forEach(parts, Part::write), failure -> combinedFailure(parts, failure));
     }
 
     /**

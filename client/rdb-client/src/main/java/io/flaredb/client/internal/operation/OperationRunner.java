@@ -25,6 +25,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -126,10 +127,10 @@ public final class OperationRunner {
         return start(ADMIN, operation);
     }
 
-    /** Like {@link #start(Function)}, but maps the result. */
-    public <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
-            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
-        return start(ADMIN, operation, mapper);
+    /** Like {@link #start(Function)}, for a step that has the deadline of a longer operation. */
+    public <T extends @Nullable Object> CompletableFuture<T> start(
+            Deadline shared, Function<Deadline, CompletableFuture<T>> operation) {
+        return start(ADMIN, ownDeadline -> operation.apply(shared));
     }
 
     /**
@@ -158,6 +159,26 @@ public final class OperationRunner {
                     RetriedFunction.checkWrite(lifecycle, name, writesCasKey);
                     return operation.apply(deadline);
                 });
+    }
+
+    /**
+     * Starts an operation, and frees its result if the caller has cancelled the future and so
+     * cannot.
+     */
+    public <T> CompletableFuture<T> startResource(
+            String name, Consumer<T> free, Function<Deadline, CompletableFuture<T>> operation) {
+        CompletableFuture<T> created = new CompletableFuture<>();
+        CompletableFuture<T> result =
+                start(
+                        name,
+                        deadline ->
+                                Futures.relay(operation.apply(deadline), Runnable::run, created));
+        result.whenComplete((value, error) -> {
+            if (error != null) {
+                created.thenAccept(free);
+            }
+        });
+        return result;
     }
 
     /** Reports a read of CAS keys that belongs to no transaction. */

@@ -25,22 +25,10 @@ import java.util.concurrent.ConcurrentLinkedQueue;
  * same deletion. If the region turns out to be smaller, the part is split again, unless it has been
  * applied.
  */
-public final class RangeDeleter {
+public record RangeDeleter(
+        KvSender kv, KvMethod<DeleteRangeRequest, DeleteRangeResponse> method, Deadline deadline) {
     /** Limits the load of one deletion on the stores. The remaining parts wait for a free slot. */
     static final int MAX_CONCURRENT_REGIONS = 16;
-
-    private final KvSender kv;
-    private final KvMethod<DeleteRangeRequest, DeleteRangeResponse> method;
-    private final Deadline deadline;
-
-    public RangeDeleter(
-            KvSender kv,
-            KvMethod<DeleteRangeRequest, DeleteRangeResponse> method,
-            Deadline deadline) {
-        this.kv = kv;
-        this.method = method;
-        this.deadline = deadline;
-    }
 
     /** Locates all regions before the first write, so a failed lookup deletes nothing. */
     public CompletableFuture<Void> delete(KeyRange range) {
@@ -75,14 +63,10 @@ public final class RangeDeleter {
     }
 
     private CompletableFuture<Void> start(MultiRegionWrite.Part part) {
-        return Futures.started(() -> deleteInRegion(part.ranges().get(0)))
-                .whenComplete((done, error) -> {
-                    if (error == null) {
-                        part.write().complete(null);
-                    } else {
-                        part.write().completeExceptionally(Futures.unwrap(error));
-                    }
-                });
+        return Futures.relay(
+                Futures.started(() -> deleteInRegion(part.ranges().get(0))),
+                Runnable::run,
+                part.write());
     }
 
     private CompletableFuture<Void> deleteInRegion(KeyRange range) {

@@ -204,13 +204,6 @@ public final class RetriedFunction implements ApplicationCode.Scope {
                         return super.completeExceptionally(failure);
                     }
                 };
-        operation.whenComplete((value, error) -> {
-            if (error == null) {
-                result.complete(value);
-            } else {
-                result.completeExceptionally(error);
-            }
-        });
-        return result;
+        return Futures.relay(operation, Runnable::run, result);
     }
 }

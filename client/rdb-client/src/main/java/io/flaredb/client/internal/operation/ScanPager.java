@@ -1,23 +1,20 @@
 package io.flaredb.client.internal.operation;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
-import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
-import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RawScanRequest;
-import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.proto.kv.MessageFields;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -42,81 +39,33 @@ public final class ScanPager {
         CompletableFuture<Page<E>> read(KeyRange range, int limit, Deadline deadline);
     }
 
-    /**
-     * The content of a response to a range read.
-     *
-     * @param resumeKey null if the region has no more keys in the requested range
-     */
-    record Chunk<E>(List<E> entries, @Nullable Bytes resumeKey) {
-        Chunk(List<E> entries, boolean hasResumeKey, ByteString resumeKey) {
-            this(entries, hasResumeKey ? toBytes(resumeKey) : null);
-        }
-    }
-
-    /** Returns a reader of raw keys that applies {@code mapper} to each entry. */
-    public static <E> PageReader<E> rawPages(
-            KvSender kv, boolean reverse, boolean keysOnly, Function<KeyValue, E> mapper) {
+    /** Returns a reader that sends a raw or CAS scan with the range and the limit of each page. */
+    public static <Q, R, E> PageReader<E> scan(
+            KvSender kv, KvMethod<Q, R> method, Q request, Function<R, List<E>> entries) {
+        boolean reverse = MessageFields.get(request, "reverse", Boolean.class);
         return (range, limit, deadline) ->
                 readPage(
                         kv,
-                        KvMethod.RAW_SCAN,
+                        method,
+                        MessageFields.with(request, "limit", limit),
                         range,
                         reverse,
-                        (context, part) ->
-                                RawScanRequest.newBuilder()
-                                        .setContext(context)
-                                        .setStartKey(toProto(part.startInclusive()))
-                                        .setEndKey(toProto(part.endExclusive()))
-                                        .setLimit(limit)
-                                        .setReverse(reverse)
-                                        .setKeysOnly(keysOnly)
-                                        .build(),
-                        response ->
-                                new Chunk<>(
-                                        response.getEntriesList().stream().map(mapper).toList(),
-                                        response.hasResumeKey(),
-                                        response.getResumeKey()),
-                        deadline);
-    }
-
-    /** Returns a reader of CAS keys that applies {@code mapper} to each entry. */
-    public static <E> PageReader<E> casPages(
-            KvSender kv, boolean reverse, boolean keysOnly, Function<VersionedEntry, E> mapper) {
-        return (range, limit, deadline) ->
-                readPage(
-                        kv,
-                        KvMethod.CAS_SCAN,
-                        range,
-                        reverse,
-                        (context, part) ->
-                                CasScanRequest.newBuilder()
-                                        .setContext(context)
-                                        .setStartKey(toProto(part.startInclusive()))
-                                        .setEndKey(toProto(part.endExclusive()))
-                                        .setLimit(limit)
-                                        .setReverse(reverse)
-                                        .setKeysOnly(keysOnly)
-                                        .build(),
-                        response ->
-                                new Chunk<>(
-                                        response.getEntriesList().stream().map(mapper).toList(),
-                                        response.hasResumeKey(),
-                                        response.getResumeKey()),
+                        entries,
                         deadline);
     }
 
     /**
      * Reads one page from the first region of a range or, in reverse, from its last region.
      *
-     * @param request builds the request for the part of the range that is in the region
+     * @param request receives the context and the part of the range that is in the region
      */
     static <Q, R, E> CompletableFuture<Page<E>> readPage(
             KvSender kv,
             KvMethod<Q, R> method,
+            Q request,
             KeyRange range,
             boolean reverse,
-            BiFunction<RegionContext, KeyRange, Q> request,
-            Function<R, Chunk<E>> decoder,
+            Function<R, List<E>> entries,
             Deadline deadline) {
         Bytes routingKey = reverse ? lastKeyBefore(range.endExclusive()) : range.startInclusive();
         if (!range.contains(routingKey)) { // no valid key fits in the range
@@ -125,32 +74,30 @@ public final class ScanPager {
         return kv.read(
                 method,
                 routingKey,
-                region -> request.apply(region.context(), range.intersect(region.range())),
+                region ->
+                        MessageFields.withContext(
+                                KvMessageMapper.withRange(request, range.intersect(region.range())),
+                                region.context()),
                 (region, response) ->
-                        toPage(
-                                decoder.apply(response),
-                                range,
-                                range.intersect(region.range()),
-                                reverse),
+                        new Page<>(
+                                entries.apply(response),
+                                remaining(range, region, response, reverse)),
                 deadline);
     }
 
-    private static <E> Page<E> toPage(
-            Chunk<E> chunk, KeyRange range, KeyRange requested, boolean reverse) {
-        Bytes resumeKey = chunk.resumeKey();
-        KeyRange remaining;
+    /** A response has no resume key if its region has no more keys in the range. */
+    private static @Nullable KeyRange remaining(
+            KeyRange range, RegionRef region, Object response, boolean reverse) {
+        ByteString resumeKey = MessageFields.find(response, "resume_key", ByteString.class);
         if (resumeKey == null) {
-            remaining =
-                    reverse
-                            ? KeyPartitioner.before(range, requested)
-                            : KeyPartitioner.after(range, requested);
-        } else {
-            remaining =
-                    reverse
-                            ? new KeyRange(range.startInclusive(), resumeKey)
-                            : new KeyRange(resumeKey, range.endExclusive());
+            KeyRange requested = range.intersect(region.range());
+            return reverse
+                    ? KeyPartitioner.before(range, requested)
+                    : KeyPartitioner.after(range, requested);
         }
-        return new Page<>(chunk.entries(), remaining);
+        return reverse
+                ? new KeyRange(range.startInclusive(), toBytes(resumeKey))
+                : new KeyRange(toBytes(resumeKey), range.endExclusive());
     }
 
     /**
@@ -186,24 +133,36 @@ public final class ScanPager {
     static <E> CompletableFuture<List<E>> all(
             PageReader<E> reader, KeyRange range, long limit, Deadline deadline) {
         ArgumentValidator.checkRange(range);
-        return collect(new ArrayList<>(), reader, range, limit, deadline);
+        return collect(
+                new ArrayList<>(),
+                (rest, pageLimit) -> reader.read(rest, pageLimit, deadline),
+                range,
+                limit);
+    }
+
+    /**
+     * Like the other overload, for an RPC that has no limit. The last page may exceed the limit.
+     */
+    static <E> CompletableFuture<List<E>> all(
+            Function<KeyRange, CompletableFuture<Page<E>>> reader, KeyRange range, long limit) {
+        ArgumentValidator.checkRange(range);
+        return collect(new ArrayList<>(), (rest, pageLimit) -> reader.apply(rest), range, limit);
     }
 
     /** Loops while pages are available immediately, because recursion could overflow the stack. */
     private static <E> CompletableFuture<List<E>> collect(
             List<E> entries,
-            PageReader<E> reader,
+            BiFunction<KeyRange, Integer, CompletableFuture<Page<E>>> reader,
             @Nullable KeyRange range,
-            long limit,
-            Deadline deadline) {
+            long limit) {
         KeyRange remaining = range;
         while (remaining != null && entries.size() < limit) {
             int pageLimit = (int) Math.min(limit - entries.size(), SizeLimits.MAX_BATCH_ENTRIES);
-            CompletableFuture<Page<E>> read = reader.read(remaining, pageLimit, deadline);
+            CompletableFuture<Page<E>> read = reader.apply(remaining, pageLimit);
             if (!Futures.hasSucceeded(read)) {
                 return read.thenCompose(page -> {
                     entries.addAll(page.entries());
-                    return collect(entries, reader, page.remaining(), limit, deadline);
+                    return collect(entries, reader, page.remaining(), limit);
                 });
             }
             Page<E> page = read.join();
@@ -222,10 +181,10 @@ public final class ScanPager {
             KvMethod<CountRequest, CountResponse> method,
             KeyRange range,
             Deadline deadline) {
-        PageReader<Long> partialCounts =
-                (remaining, unusedLimit, unusedDeadline) ->
-                        countPage(kv, method, remaining, deadline.renewed());
-        return all(partialCounts, range, Long.MAX_VALUE, deadline)
+        return all(
+                        remaining -> countPage(kv, method, remaining, deadline.renewed()),
+                        range,
+                        Long.MAX_VALUE)
                 .thenApply(counts -> counts.stream().mapToLong(Long::longValue).sum());
     }
 
@@ -241,23 +200,11 @@ public final class ScanPager {
         return readPage(
                 kv,
                 method,
+                CountRequest.getDefaultInstance(),
                 range,
                 false,
-                ScanPager::countRequest,
-                response ->
-                        new Chunk<>(
-                                List.of(response.getCount()),
-                                response.hasResumeKey(),
-                                response.getResumeKey()),
+                response -> List.of(response.getCount()),
                 deadline);
-    }
-
-    private static CountRequest countRequest(RegionContext context, KeyRange range) {
-        return CountRequest.newBuilder()
-                .setContext(context)
-                .setStartKey(toProto(range.startInclusive()))
-                .setEndKey(toProto(range.endExclusive()))
-                .build();
     }
 
     /** Iterates over a range and reads the next page only when the current one is exhausted. */

@@ -20,12 +20,17 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.auth.CreateTokenResponse;
+import io.flaredb.proto.auth.PolicyChangeResponse;
+import io.flaredb.proto.auth.WhoAmIRequest;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
@@ -48,6 +53,12 @@ import org.jspecify.annotations.Nullable;
 public final class PlacementClient {
     private static final int REGIONS_PER_CALL = 1_000;
     private static final long MEMBER_PROBE_NANOS = Duration.ofSeconds(1).toNanos();
+
+    /** The leader waits up to 2 s for the other servers to confirm a change. */
+    private static final Duration MIN_POLICY_ATTEMPT = Duration.ofSeconds(3);
+
+    /** The leader waits several seconds for the stores that do not respond. */
+    private static final Duration MIN_RECOVERY_ATTEMPT = Duration.ofSeconds(15);
 
     private final PdConnection connection;
     private final RetryLoop retry;
@@ -146,13 +157,34 @@ public final class PlacementClient {
     }
 
     /**
-     * Calls a read-only RPC of the leader, and retries it until a response arrives.
-     *
-     * @param request creates the request from the cluster ID
+     * Calls a read-only RPC of the leader with the cluster ID, and retries it until a response
+     * arrives.
      */
     public <Q, R> CompletableFuture<R> call(
-            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
-        return callWithRetry(deadline, attempt -> connection.callLeader(method, request, attempt));
+            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return callWithRetry(
+                deadline,
+                minAttempt(method),
+                attempt ->
+                        connection.callLeader(
+                                method, cluster -> inCluster(cluster, request), attempt));
+    }
+
+    private static <Q> Q inCluster(long clusterId, Q request) {
+        return request instanceof WhoAmIRequest
+                ? request
+                : MessageFields.with(request, "cluster_id", clusterId);
+    }
+
+    /**
+     * Returns how long an attempt must be able to wait, because the leader waits for other servers.
+     */
+    private static Duration minAttempt(MethodDescriptor<?, ?> method) {
+        Object response = MessageFields.empty(method.getResponseMarshaller());
+        if (response instanceof PolicyChangeResponse || response instanceof CreateTokenResponse) {
+            return MIN_POLICY_ATTEMPT;
+        }
+        return response instanceof RecoverRegionsResponse ? MIN_RECOVERY_ATTEMPT : Duration.ZERO;
     }
 
     /**
@@ -163,32 +195,17 @@ public final class PlacementClient {
      *     removed"
      */
     public <Q, R> CompletableFuture<R> change(
-            MethodDescriptor<Q, R> method,
-            LongFunction<Q> request,
-            String unknownOutcome,
-            Deadline deadline) {
-        return change(method, request, unknownOutcome, Duration.ZERO, deadline);
-    }
-
-    /**
-     * Like the other overload, for an RPC that the leader needs up to {@code minAttempt} to serve.
-     */
-    <Q, R> CompletableFuture<R> change(
-            MethodDescriptor<Q, R> method,
-            LongFunction<Q> request,
-            String unknownOutcome,
-            Duration minAttempt,
-            Deadline deadline) {
+            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
         AtomicReference<@Nullable Throwable> unresolved = new AtomicReference<>();
         return callWithRetry(
                         deadline,
-                        minAttempt,
+                        minAttempt(method),
                         attempt -> {
                             AtomicBoolean foundLeader = new AtomicBoolean();
                             LongFunction<Q> tracked =
                                     cluster -> {
                                         foundLeader.set(true);
-                                        return request.apply(cluster);
+                                        return inCluster(cluster, request);
                                     };
                             return connection
                                     .callLeader(method, tracked, attempt)
@@ -232,7 +249,7 @@ public final class PlacementClient {
     }
 
     /** Like the other overload, but gives each attempt at least {@code minAttempt}. */
-    <R> CompletableFuture<R> callWithRetry(
+    private <R> CompletableFuture<R> callWithRetry(
             Deadline deadline,
             Duration minAttempt,
             Function<Deadline, CompletableFuture<R>> attempt) {
@@ -306,11 +323,7 @@ public final class PlacementClient {
             List<StoreInfo> found, long startStoreId, Deadline deadline) {
         return call(
                         PlacementDriverGrpc.getListStoresMethod(),
-                        cluster ->
-                                ListStoresRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setStartStoreId(startStoreId)
-                                        .build(),
+                        ListStoresRequest.newBuilder().setStartStoreId(startStoreId).build(),
                         deadline)
                 .thenCompose(page -> {
                     checkClusterId(page.getClusterId());

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.pd;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
@@ -14,7 +13,6 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionRecovery;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -22,30 +20,12 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
 /** Plans and runs unsafe region recoveries through the placement driver. Thread-safe. */
-public final class RecoveryClient {
-    /** The leader waits several seconds for the stores that do not respond. */
-    private static final Duration MIN_ATTEMPT = Duration.ofSeconds(15);
-
-    private final PlacementClient placement;
-    private final RetryLoop retry;
-
-    public RecoveryClient(PlacementClient placement, RetryLoop retry) {
-        this.placement = placement;
-        this.retry = retry;
-    }
+public record RecoveryClient(PlacementClient placement, RetryLoop retry) {
 
     public CompletableFuture<RecoveryPlan> plan(Set<Long> lostStoreIds, Deadline deadline) {
+        var request = RecoverRegionsRequest.newBuilder().addAllLostStoreIds(lostStoreIds);
         return placement
-                .callWithRetry(
-                        deadline,
-                        MIN_ATTEMPT,
-                        attempt ->
-                                placement
-                                        .connection()
-                                        .callLeader(
-                                                PlacementDriverGrpc.getRecoverRegionsMethod(),
-                                                cluster -> request(cluster, lostStoreIds).build(),
-                                                attempt))
+                .call(PlacementDriverGrpc.getRecoverRegionsMethod(), request.build(), deadline)
                 .thenApply(RecoveryClient::toPlan);
     }
 
@@ -55,13 +35,12 @@ public final class RecoveryClient {
         return placement
                 .change(
                         PlacementDriverGrpc.getRecoverRegionsMethod(),
-                        cluster ->
-                                request(cluster, lostStoreIds)
-                                        .setConfirm(true)
-                                        .setRecreateEmpty(recreateEmpty)
-                                        .build(),
+                        RecoverRegionsRequest.newBuilder()
+                                .addAllLostStoreIds(lostStoreIds)
+                                .setConfirm(true)
+                                .setRecreateEmpty(recreateEmpty)
+                                .build(),
                         "the recovery may have started",
-                        MIN_ATTEMPT,
                         deadline)
                 .thenCompose(plan -> awaitRecovered(plan, deadline));
     }
@@ -106,12 +85,6 @@ public final class RecoveryClient {
         }
     }
 
-    private static RecoverRegionsRequest.Builder request(long clusterId, Set<Long> lostStoreIds) {
-        return RecoverRegionsRequest.newBuilder()
-                .setClusterId(clusterId)
-                .addAllLostStoreIds(lostStoreIds);
-    }
-
     private static RecoveryPlan toPlan(RecoverRegionsResponse plan) {
         return new RecoveryPlan(
                 plan.getRegionsList().stream().map(RecoveryClient::toPlan).toList(),
@@ -122,9 +95,7 @@ public final class RecoveryClient {
         Region region = recovery.getRegion();
         return new RecoveryPlan.RegionPlan(
                 region.getId(),
-                new KeyRange(
-                        KvMessageMapper.toBytes(region.getStartKey()),
-                        KvMessageMapper.toBytes(region.getEndKey())),
+                KvMessageMapper.toRange(region),
                 region.getPeers(0).getStoreId(),
                 recovery.hasSource(),
                 recovery.getLastLogIndex(),

@@ -24,43 +24,10 @@ import org.jspecify.annotations.Nullable;
  * the same ID, even after a leader change. The region therefore applies the write at most once and
  * responds to a duplicate with the original result. Thread-safe.
  */
-final class IdempotentWriter {
-    private final RegionLocator locator;
-    private final StoreRpcClient stores;
-    private final RegionRequestSender leaderSender;
-    private final RetryLoop retry;
-
-    private final RegionSessions sessions;
-
-    IdempotentWriter(
-            RegionLocator locator,
-            StoreRpcClient stores,
-            RegionRequestSender leaderSender,
-            RetryLoop retry) {
-        this(locator, stores, leaderSender, retry, new RegionSessions(System::currentTimeMillis));
-    }
-
-    private IdempotentWriter(
-            RegionLocator locator,
-            StoreRpcClient stores,
-            RegionRequestSender leaderSender,
-            RetryLoop retry,
-            RegionSessions sessions) {
-        this.sessions = sessions;
-        this.locator = locator;
-        this.stores = stores;
-        this.leaderSender = leaderSender;
-        this.retry = retry;
-    }
-
-    /** Returns a writer with the same sessions that uses other connections. */
-    IdempotentWriter through(StoreRpcClient otherStores, RegionRequestSender otherSender) {
-        return new IdempotentWriter(locator, otherStores, otherSender, retry, sessions);
-    }
-
-    /** Returns a writer that shares no session with this one. */
-    IdempotentWriter withOwnSessions() {
-        return new IdempotentWriter(locator, stores, leaderSender, retry);
+record IdempotentWriter(RegionRequestSender leaderSender, RegionSessions sessions) {
+    /** Creates a writer that shares no session with another. */
+    IdempotentWriter(RegionRequestSender leaderSender) {
+        this(leaderSender, new RegionSessions(System::currentTimeMillis));
     }
 
     /**
@@ -71,7 +38,7 @@ final class IdempotentWriter {
     <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
             KvWrite<Q, R, T> write, @Nullable RequestId callerId, Deadline deadline) {
         InFlightWrite<Q, R, T> inFlight = new InFlightWrite<>(write, callerId, deadline);
-        return retry.run(deadline, inFlight::attempt, inFlight);
+        return leaderSender.retry().run(deadline, inFlight::attempt, inFlight);
     }
 
     /** The state of one write. Its attempts start sequentially, so the fields need no lock. */
@@ -92,6 +59,7 @@ final class IdempotentWriter {
 
         CompletableFuture<R> attempt(RetryLoop.AttemptContext context) {
             state.bind(context);
+            RegionLocator locator = leaderSender.locator();
             Route cached = locator.findCached(write.routingKey());
             return cached != null
                     ? send(cached)
@@ -101,12 +69,14 @@ final class IdempotentWriter {
         private CompletableFuture<R> send(Route route) {
             Q request = write.request().apply(route, requestId(route));
             sentContext = write.method().context(request);
-            return stores.attempt(
-                    route,
-                    StoreMethod.of(write.method()),
-                    request,
-                    (region, response) -> response,
-                    state);
+            return leaderSender
+                    .stores()
+                    .attempt(
+                            route,
+                            StoreMethod.of(write.method()),
+                            request,
+                            (region, response) -> response,
+                            state);
         }
 
         private RequestId requestId(Route route) {

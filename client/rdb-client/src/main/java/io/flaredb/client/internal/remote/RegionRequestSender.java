@@ -6,6 +6,7 @@ import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.MessageFields;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -13,25 +14,11 @@ import java.util.function.Function;
 /**
  * Sends requests that need no request ID to a region, and retries them until one succeeds or the
  * deadline expires. Thread-safe.
+ *
+ * @param staleReads whether any replica may serve a request, instead of the leader
  */
-final class RegionRequestSender {
-    private final RegionLocator locator;
-    private final StoreRpcClient stores;
-    private final RetryLoop retry;
-    private final boolean staleReads;
-
-    /** Creates a sender that sends every request to the region's leader. */
-    RegionRequestSender(RegionLocator locator, StoreRpcClient stores, RetryLoop retry) {
-        this(locator, stores, retry, false);
-    }
-
-    private RegionRequestSender(
-            RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
-        this.locator = locator;
-        this.stores = stores;
-        this.retry = retry;
-        this.staleReads = staleReads;
-    }
+record RegionRequestSender(
+        RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
 
     /** Returns a sender for reads that any replica may serve. */
     RegionRequestSender stale() {
@@ -74,12 +61,11 @@ final class RegionRequestSender {
                 resultMapper);
     }
 
-    /** Sends a request to the region with the given ID. */
+    /** Sends a request to the region with the given ID, and fills in its context. */
     <Q, R> CompletableFuture<R> sendByRegionId(
-            long regionId,
-            StoreMethod<Q, R> method,
-            Function<RegionRef, Q> request,
-            Deadline deadline) {
+            long regionId, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+        Function<RegionRef, Q> withContext =
+                region -> MessageFields.withContext(request, region.context());
         RetryState state = new RetryState(deadline);
         return retry.run(
                 deadline,
@@ -89,9 +75,21 @@ final class RegionRequestSender {
                                         send(
                                                 route,
                                                 method,
-                                                request,
+                                                withContext,
                                                 (region, response) -> response,
                                                 state.bind(attempt))));
+    }
+
+    /** Like {@link #sendByRegionId}, for the region that contains a key. */
+    <Q, R> CompletableFuture<R> sendByKey(
+            Bytes key, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+        return this.<Q, R, R, R>sendByKey(
+                key,
+                method,
+                region -> MessageFields.withContext(request, region.context()),
+                (region, response) -> response,
+                response -> response,
+                deadline);
     }
 
     private <Q, R, D> CompletableFuture<D> send(

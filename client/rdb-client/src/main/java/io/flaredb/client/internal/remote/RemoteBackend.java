@@ -3,26 +3,17 @@ package io.flaredb.client.internal.remote;
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.admin.ActivitySample;
-import io.flaredb.client.admin.ClusterEvent;
-import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.pd.PlacementClient;
 import io.flaredb.client.internal.pd.RecoveryClient;
-import io.flaredb.client.internal.pd.RemoteAuthBackend;
 import io.flaredb.client.internal.pd.TimestampStream;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
-import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.client.internal.spi.Backend;
-import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
@@ -36,19 +27,8 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.pd.AdvanceTsoRequest;
-import io.flaredb.proto.pd.AdvanceTsoResponse;
-import io.flaredb.proto.pd.GetActivityRequest;
-import io.flaredb.proto.pd.GetConfigRequest;
-import io.flaredb.proto.pd.ListEventsRequest;
-import io.flaredb.proto.pd.ListMembersRequest;
-import io.flaredb.proto.pd.ListSchedulersRequest;
-import io.flaredb.proto.pd.PlacementDriverGrpc;
-import io.flaredb.proto.pd.RecordBackupRequest;
-import io.flaredb.proto.pd.RecordBackupResponse;
-import io.flaredb.proto.pd.SetRegionSettingRequest;
-import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
+import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -93,9 +73,6 @@ public final class RemoteBackend implements Backend {
     private final RemoteKvSender coordinationKv;
     private final WatchTransport watches;
     private final WatchTransport lockWatches;
-    private final RegionAdmin admin;
-    private final StoreAdmin storeAdmin;
-    private final RecoveryClient recovery;
     private final TimestampStream timestamps;
 
     /**
@@ -127,10 +104,9 @@ public final class RemoteBackend implements Backend {
         StoreHealth health = new StoreHealth(System::nanoTime);
         RegionLocator locator = new RegionLocator(placement, health);
         StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
-        RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);
-        this.kv =
-                new RemoteKvSender(
-                        regions, new IdempotentWriter(locator, stores, regions, retry), null);
+        RegionRequestSender regions =
+                new RegionRequestSender(locator, stores, retry, /* staleReads= */ false);
+        this.kv = new RemoteKvSender(regions, new IdempotentWriter(regions), null);
 
         this.watchChannels = threads.newWatchPool(identity);
         this.watches =
@@ -143,18 +119,20 @@ public final class RemoteBackend implements Backend {
         StoreRpcClient coordinationStores =
                 new StoreRpcClient(coordinationChannels, locator, health, timer);
         RegionRequestSender coordinationRegions =
-                new RegionRequestSender(locator, coordinationStores, renewalRetry);
+                new RegionRequestSender(
+                        locator, coordinationStores, renewalRetry, /* staleReads= */ false);
+        var coordinationWrites =
+                new RegionRequestSender(
+                        locator, coordinationStores, retry, /* staleReads= */ false);
         this.coordinationKv =
                 new RemoteKvSender(
                         coordinationRegions,
-                        kv.writer().through(coordinationStores, coordinationRegions),
+                        new IdempotentWriter(coordinationWrites, kv.writer().sessions()),
                         null);
         this.lockWatches =
                 new RemoteWatchTransport(
                         coordinationChannels, locator, coordinationStores, retry, timer);
-        this.admin = new RegionAdmin(locator, regions, stores, retry);
-        this.recovery = new RecoveryClient(placement, retry);
-        this.storeAdmin = new StoreAdmin(placement, channels, retry);
+
         this.timestamps = new TimestampStream(placement, timer);
         RelaySelector.install(
                 new RelaySelector.Pools(
@@ -205,7 +183,7 @@ public final class RemoteBackend implements Backend {
 
     @Override
     public KvSender kvWithOwnSessions() {
-        return new RemoteKvSender(kv.reader(), kv.writer().withOwnSessions(), null);
+        return new RemoteKvSender(kv.reader(), new IdempotentWriter(kv.reader()), null);
     }
 
     @Override
@@ -224,42 +202,20 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public AuthBackend auth() {
-        return new RemoteAuthBackend(placement);
-    }
-
-    @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return timestamps.next(count, deadline);
     }
 
     @Override
-    public CompletableFuture<SetRegionSettingResponse> setRegionSetting(
-            SetRegionSettingRequest request, Deadline deadline) {
-        return placement.change(
-                PlacementDriverGrpc.getSetRegionSettingMethod(),
-                cluster -> request.toBuilder().setClusterId(cluster).build(),
-                "the setting may have been changed",
-                deadline);
+    public <Q, R> CompletableFuture<R> queryPd(
+            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return placement.call(method, request, deadline);
     }
 
     @Override
-    public CompletableFuture<AdvanceTsoResponse> advanceTso(
-            AdvanceTsoRequest request, Deadline deadline) {
-        return placement.change(
-                PlacementDriverGrpc.getAdvanceTsoMethod(),
-                cluster -> request.toBuilder().setClusterId(cluster).build(),
-                "the timestamps may have been advanced",
-                deadline);
-    }
-
-    @Override
-    public CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline) {
-        return placement.change(
-                PlacementDriverGrpc.getRecordBackupMethod(),
-                cluster -> RecordBackupRequest.newBuilder().setClusterId(cluster).build(),
-                "the backup may have been recorded",
-                deadline);
+    public <Q, R> CompletableFuture<R> changePd(
+            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
+        return placement.change(method, request, unknownOutcome, deadline);
     }
 
     @Override
@@ -274,62 +230,7 @@ public final class RemoteBackend implements Backend {
 
     @Override
     public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
-        return admin.checkWritable(region.range().startInclusive(), deadline);
-    }
-
-    @Override
-    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
-        return placement
-                .call(
-                        PlacementDriverGrpc.getListMembersMethod(),
-                        cluster -> ListMembersRequest.newBuilder().setClusterId(cluster).build(),
-                        deadline)
-                .thenApply(response ->
-                        response.getMembersList().stream().map(ClusterInfoMapper::member).toList());
-    }
-
-    @Override
-    public CompletableFuture<ClusterSettings> settings(Deadline deadline) {
-        return placement
-                .call(
-                        PlacementDriverGrpc.getGetConfigMethod(),
-                        cluster -> GetConfigRequest.newBuilder().setClusterId(cluster).build(),
-                        deadline)
-                .thenApply(SchedulingMapper::settings);
-    }
-
-    @Override
-    public CompletableFuture<List<ActivitySample>> activity(long afterMillis, Deadline deadline) {
-        return placement
-                .call(
-                        PlacementDriverGrpc.getGetActivityMethod(),
-                        cluster ->
-                                GetActivityRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setAfterMs(afterMillis)
-                                        .build(),
-                        deadline)
-                .thenApply(response -> ClusterInfoMapper.activity(response.getSamplesList()));
-    }
-
-    @Override
-    public CompletableFuture<List<ClusterEvent>> events(Deadline deadline) {
-        return placement
-                .call(
-                        PlacementDriverGrpc.getListEventsMethod(),
-                        cluster -> ListEventsRequest.newBuilder().setClusterId(cluster).build(),
-                        deadline)
-                .thenApply(response -> ClusterInfoMapper.events(response.getEventsList()));
-    }
-
-    @Override
-    public CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline) {
-        return placement
-                .call(
-                        PlacementDriverGrpc.getListSchedulersMethod(),
-                        cluster -> ListSchedulersRequest.newBuilder().setClusterId(cluster).build(),
-                        deadline)
-                .thenApply(SchedulingMapper::schedulers);
+        return regionAdmin().checkWritable(region.range().startInclusive(), deadline);
     }
 
     @Override
@@ -339,7 +240,7 @@ public final class RemoteBackend implements Backend {
 
     @Override
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
-        return storeAdmin.compact(storeId, deadline);
+        return new StoreAdmin(placement, channels, retry).compact(storeId, deadline);
     }
 
     @Override
@@ -350,25 +251,21 @@ public final class RemoteBackend implements Backend {
     @Override
     public CompletableFuture<SplitRegionResponse> splitRegion(
             Bytes key, boolean autoMerge, Deadline deadline) {
-        return admin.split(key, autoMerge, deadline);
+        return regionAdmin().split(key, autoMerge, deadline);
     }
 
     @Override
     public CompletableFuture<Region> mergeRegion(
             RegionInfo target, long sourceId, Deadline deadline) {
-        return admin.merge(target.id(), sourceId, deadline);
-    }
-
-    public PlacementClient placement() {
-        return placement;
+        return regionAdmin().merge(target.id(), sourceId, deadline);
     }
 
     public RegionAdmin regionAdmin() {
-        return admin;
+        return new RegionAdmin(kv.reader());
     }
 
     public RecoveryClient recovery() {
-        return recovery;
+        return new RecoveryClient(placement, retry);
     }
 
     @Override

@@ -54,10 +54,7 @@ final class RemoteWatchTransport implements WatchTransport {
     private static final int MAX_OPENING_PER_REGION = 128;
 
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
-            new StoreMethod<>(
-                    FlareWatchGrpc.getWatchRegionMethod(),
-                    StoreMethod.Effect.NONE,
-                    r -> r.hasRegionError() ? r.getRegionError() : null);
+            new StoreMethod<>(FlareWatchGrpc.getWatchRegionMethod(), StoreMethod.Effect.NONE);
 
     private final ChannelPool channels;
     private final RegionLocator locator;

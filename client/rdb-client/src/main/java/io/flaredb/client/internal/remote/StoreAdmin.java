@@ -21,22 +21,12 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 
 /** Executes the administrative operations that address a store instead of a region. Thread-safe. */
-final class StoreAdmin {
+record StoreAdmin(PlacementClient placement, ChannelPool channels, RetryLoop retry) {
     /** The time limit for retrying a placement driver or store that is unreachable. */
     private static final Duration RETRY_TIMEOUT = Duration.ofSeconds(5);
 
-    private final PlacementClient placement;
-    private final ChannelPool channels;
-    private final RetryLoop retry;
-
-    StoreAdmin(PlacementClient placement, ChannelPool channels, RetryLoop retry) {
-        this.placement = placement;
-        this.channels = channels;
-        this.retry = retry;
-    }
-
     CompletableFuture<CompactionResult> compact(long storeId, Deadline deadline) {
-        Deadline lookup = RegionAdmin.atMost(RETRY_TIMEOUT, deadline);
+        Deadline lookup = deadline.atMost(RETRY_TIMEOUT);
         return placement
                 .stores(lookup)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
@@ -49,7 +39,7 @@ final class StoreAdmin {
                                 .clusterId(lookup)
                                 .thenCompose(cluster ->
                                         retry.run(
-                                                RegionAdmin.atMost(RETRY_TIMEOUT, deadline),
+                                                deadline.atMost(RETRY_TIMEOUT),
                                                 () -> compactOnce(cluster, store, deadline))));
     }
 

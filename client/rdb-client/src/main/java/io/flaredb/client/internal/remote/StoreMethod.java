@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.MethodDescriptor;
 import java.util.List;
@@ -35,11 +36,8 @@ record StoreMethod<Q, R>(
     }
 
     /** Describes a unary RPC. */
-    StoreMethod(
-            MethodDescriptor<Q, R> descriptor,
-            Effect effect,
-            Function<R, @Nullable RegionError> regionError) {
-        this(descriptor, null, effect, regionError);
+    StoreMethod(MethodDescriptor<Q, R> descriptor, Effect effect) {
+        this(descriptor, null, effect, MessageFields::regionError);
     }
 
     /** Returns the description of a key-value RPC. */

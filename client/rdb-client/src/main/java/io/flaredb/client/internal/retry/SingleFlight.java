@@ -48,12 +48,12 @@ public final class SingleFlight<T> {
             start(start);
             return result;
         }
-        return result.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
-                .exceptionallyCompose(failure ->
-                        CompletableFuture.failedFuture(
-                                failure instanceof TimeoutException
-                                        ? new RetryableException(timeoutMessage.get(), 0, failure)
-                                        : failure));
+        return Futures.mapFailure(
+                result.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS),
+                failure ->
+                        failure instanceof TimeoutException
+                                ? new RetryableException(timeoutMessage.get(), 0, failure)
+                                : failure);
     }
 
     private synchronized boolean addWaiter(CompletableFuture<T> result) {

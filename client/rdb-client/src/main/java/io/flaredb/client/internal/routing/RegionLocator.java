@@ -256,9 +256,7 @@ public final class RegionLocator {
     }
 
     private Deadline lookupDeadline(Deadline deadline) {
-        Duration remaining = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
-        Duration timeout = lookupTimeout(deadline);
-        return remaining.compareTo(timeout) < 0 ? deadline : Deadline.after(timeout);
+        return deadline.atMost(lookupTimeout(deadline));
     }
 
     private Duration lookupTimeout(Deadline deadline) {

@@ -2,18 +2,14 @@ package io.flaredb.client.internal.snapshot;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.AsyncCasKv;
-import io.flaredb.client.CasKv;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
-import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.snapshot.AsyncSnapshotReader;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.snapshot.SnapshotReader;
@@ -21,31 +17,33 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.SnapshotUpdateResponse;
-import java.util.Collection;
-import java.util.List;
-import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** An open snapshot. Thread-safe. */
-final class DefaultSnapshot implements Snapshot {
+final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
+        implements Snapshot {
     private final SnapshotClient client;
     private final KeyRange range;
-    private final long handleId;
+    private final SnapshotUpdateRequest handle;
     private final long timestamp;
-    private final AtomicBoolean closed = new AtomicBoolean();
-    private final CasKv kv;
-    private final RawSnapshotReader raw;
+    private final AtomicBoolean closed;
+    private final SnapshotReader<Bytes, KeyValue> raw;
 
-    DefaultSnapshot(SnapshotClient client, KeyRange range, long handleId, long timestamp) {
-        this.range = range;
+    DefaultSnapshot(SnapshotClient client, PinnedSender pinned, long handleId) {
+        super(client, pinned, client.casOver());
         this.client = client;
-        this.handleId = handleId;
-        this.timestamp = timestamp;
-        KvSender sender = new PinnedSender(client.kv(), timestamp, range, closed::get);
-        this.kv = client.casOver().apply(sender);
-        this.raw = new RawSnapshotReader(client.rawOver().apply(sender));
+        this.range = pinned.range();
+        this.timestamp = pinned.timestamp();
+        this.closed = pinned.closed();
+        this.handle =
+                KvMessageMapper.withRange(
+                        SnapshotUpdateRequest.newBuilder()
+                                .setHandleId(handleId)
+                                .setTimestamp(timestamp)
+                                .build(),
+                        range);
+        this.raw = new PinnedReader<>(client, pinned, AsyncRawClient::new);
     }
 
     @Override
@@ -65,7 +63,7 @@ final class DefaultSnapshot implements Snapshot {
 
     @Override
     public CompletableFuture<Void> renewAsync() {
-        return renewOn(client.dispatching());
+        return renewOn(client.direct().dispatching());
     }
 
     private CompletableFuture<Void> renewOn(OperationRunner runner) {
@@ -86,7 +84,7 @@ final class DefaultSnapshot implements Snapshot {
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return closeOn(client.dispatching());
+        return closeOn(client.direct().dispatching());
     }
 
     private CompletableFuture<Void> closeOn(OperationRunner runner) {
@@ -101,82 +99,11 @@ final class DefaultSnapshot implements Snapshot {
     private CompletableFuture<Void> update(
             KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> method, Deadline deadline) {
         return client.kv()
-                .read(
-                        method,
-                        range.startInclusive(),
-                        region ->
-                                SnapshotUpdateRequest.newBuilder()
-                                        .setContext(region.context())
-                                        .setHandleId(handleId)
-                                        .setStartKey(
-                                                KvMessageMapper.toProto(range.startInclusive()))
-                                        .setEndKey(KvMessageMapper.toProto(range.endExclusive()))
-                                        .setTimestamp(timestamp)
-                                        .build(),
-                        (region, response) -> response.getLost(),
-                        deadline)
-                .thenAccept(lost -> {
-                    if (lost) {
+                .read(method, range.startInclusive(), handle, deadline)
+                .thenAccept(response -> {
+                    if (response.getLost()) {
                         throw new SnapshotLostException(timestamp);
                     }
                 });
-    }
-
-    @Override
-    public Optional<VersionedValue> get(Bytes key) {
-        return kv.get(key);
-    }
-
-    @Override
-    public Map<Bytes, VersionedValue> batchGet(Collection<Bytes> keys) {
-        return kv.batchGet(keys);
-    }
-
-    @Override
-    public List<VersionedEntry> scan(KeyRange range, int limit) {
-        return kv.scan(range, limit);
-    }
-
-    @Override
-    public Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options) {
-        return kv.scan(range, options);
-    }
-
-    @Override
-    public long count(KeyRange range) {
-        return kv.count(range);
-    }
-
-    @Override
-    public AsyncSnapshotReader<VersionedValue, VersionedEntry> async() {
-        return new Async(kv.async());
-    }
-
-    private record Async(AsyncCasKv kv)
-            implements AsyncSnapshotReader<VersionedValue, VersionedEntry> {
-        @Override
-        public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
-            return kv.get(key);
-        }
-
-        @Override
-        public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
-            return kv.batchGet(keys);
-        }
-
-        @Override
-        public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
-            return kv.scan(range, limit);
-        }
-
-        @Override
-        public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
-            return kv.scan(range, options);
-        }
-
-        @Override
-        public CompletableFuture<Long> count(KeyRange range) {
-            return kv.count(range);
-        }
     }
 }

@@ -9,18 +9,19 @@ import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
-import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Names a snapshot in every read that it sends, until the snapshot is closed. */
-public record PinnedSender(KvSender sender, long timestamp, KeyRange range, BooleanSupplier closed)
+public record PinnedSender(KvSender sender, long timestamp, KeyRange range, AtomicBoolean closed)
         implements KvSender {
     /** Creates a sender that leaves all checks to the stores. */
     public PinnedSender(KvSender sender, long timestamp) {
-        this(sender, timestamp, KeyRange.ALL, () -> false);
+        this(sender, timestamp, KeyRange.ALL, new AtomicBoolean());
     }
 
     @Override
@@ -40,7 +41,7 @@ public record PinnedSender(KvSender sender, long timestamp, KeyRange range, Bool
             Function<RegionRef, Q> request,
             BiFunction<RegionRef, R, T> result,
             Deadline deadline) {
-        return closed.getAsBoolean()
+        return closed.get()
                 ? CompletableFuture.failedFuture(new SnapshotLostException(timestamp))
                 : sender.read(
                         method, key, region -> request.apply(pinned(region)), result, deadline);
@@ -60,9 +61,7 @@ public record PinnedSender(KvSender sender, long timestamp, KeyRange range, Bool
                     "the read is not within the range of the snapshot, from %s to %s; open a snapshot of a wider range"
                             .formatted(range.startInclusive(), range.endExclusive()));
         }
-        return new RegionRef.Plain(
-                region.regionId(),
-                region.range(),
-                region.context().toBuilder().setSnapshotTimestamp(timestamp).build());
+        return region.withFields(
+                RegionContext.newBuilder().setSnapshotTimestamp(timestamp).build());
     }
 }

@@ -1,79 +1,62 @@
 package io.flaredb.client.internal.snapshot;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.CasKv;
-import io.flaredb.client.RawKv;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.snapshot.Snapshot;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
 
 /**
  * Opens snapshots. Thread-safe.
  *
  * @param casOver creates a client that reads CAS keys through a sender
- * @param rawOver does the same for raw keys
  */
 public record SnapshotClient(
         KvSender kv,
         OperationRunner direct,
-        OperationRunner dispatching,
-        Function<KvSender, CasKv> casOver,
-        Function<KvSender, RawKv> rawOver) {
+        BiFunction<KvSender, OperationRunner, AsyncCasClient> casOver) {
     public Snapshot open(KeyRange range, Duration lifetime) {
         return FutureWaiter.resource(openOn(direct, range, lifetime), Snapshot::closeAsync);
     }
 
     public CompletableFuture<Snapshot> openAsync(KeyRange range, Duration lifetime) {
-        return openOn(dispatching, range, lifetime);
+        return openOn(direct.dispatching(), range, lifetime);
     }
 
     private CompletableFuture<Snapshot> openOn(
             OperationRunner runner, KeyRange range, Duration lifetime) {
         long lifetimeMillis = TimeUnit.MILLISECONDS.convert(lifetime);
+        return runner.startResource(
+                "snapshot_open",
+                Snapshot::closeAsync,
+                deadline -> send(range, lifetimeMillis, deadline));
+    }
+
+    private CompletableFuture<Snapshot> send(
+            KeyRange range, long lifetimeMillis, Deadline deadline) {
         long handleId = UUID.randomUUID().getLeastSignificantBits(); // never 0
-        CompletableFuture<Snapshot> opened =
-                runner.start(
-                        "snapshot_open",
-                        deadline ->
-                                kv.read(
-                                        KvMethod.SNAPSHOT_OPEN,
-                                        range.startInclusive(),
-                                        region ->
-                                                SnapshotOpenRequest.newBuilder()
-                                                        .setContext(region.context())
-                                                        .setHandleId(handleId)
-                                                        .setStartKey(
-                                                                KvMessageMapper.toProto(
-                                                                        range.startInclusive()))
-                                                        .setEndKey(
-                                                                KvMessageMapper.toProto(
-                                                                        range.endExclusive()))
-                                                        .setLifetimeMs(lifetimeMillis)
-                                                        .build(),
-                                        (region, response) ->
-                                                new DefaultSnapshot(
-                                                        this,
-                                                        range,
-                                                        handleId,
-                                                        response.getTimestamp()),
-                                        deadline));
-        CompletableFuture<Snapshot> result = new CompletableFuture<>();
-        opened.whenComplete((snapshot, failure) -> {
-            if (failure != null) {
-                result.completeExceptionally(failure);
-            } else if (!result.complete(snapshot)) { // the caller has cancelled
-                snapshot.closeAsync();
-            }
-        });
-        return result;
+        var request =
+                SnapshotOpenRequest.newBuilder()
+                        .setHandleId(handleId)
+                        .setLifetimeMs(lifetimeMillis);
+        return kv.read(
+                        KvMethod.SNAPSHOT_OPEN,
+                        range.startInclusive(),
+                        KvMessageMapper.withRange(request.build(), range),
+                        deadline)
+                .thenApply(opened ->
+                        new PinnedSender(kv, opened.getTimestamp(), range, new AtomicBoolean()))
+                .thenApply(pinned -> new DefaultSnapshot(this, pinned, handleId));
     }
 }

@@ -3,24 +3,15 @@ package io.flaredb.client.internal.spi;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.admin.ActivitySample;
-import io.flaredb.client.admin.ClusterEvent;
-import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.pd.AdvanceTsoRequest;
-import io.flaredb.proto.pd.AdvanceTsoResponse;
-import io.flaredb.proto.pd.RecordBackupResponse;
-import io.flaredb.proto.pd.SetRegionSettingRequest;
-import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
+import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -75,19 +66,20 @@ public interface Backend extends AutoCloseable {
         return watches();
     }
 
-    AuthBackend auth();
-
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
 
-    /** Calls AdvanceTso. The backend fills in the cluster ID. */
-    CompletableFuture<AdvanceTsoResponse> advanceTso(AdvanceTsoRequest request, Deadline deadline);
+    /** Calls a read-only RPC of the placement driver. The backend fills in the cluster ID. */
+    <Q, R> CompletableFuture<R> queryPd(
+            MethodDescriptor<Q, R> method, Q request, Deadline deadline);
 
-    /** Calls RecordBackup. */
-    CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline);
-
-    /** Calls SetRegionSetting. The backend fills in the cluster ID. */
-    CompletableFuture<SetRegionSettingResponse> setRegionSetting(
-            SetRegionSettingRequest request, Deadline deadline);
+    /**
+     * Like {@link #queryPd}, for an idempotent RPC that changes metadata.
+     *
+     * @param unknownOutcome starts the message if the outcome is unknown, for example "the store
+     *     may have been removed"
+     */
+    <Q, R> CompletableFuture<R> changePd(
+            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline);
 
     CompletableFuture<Long> clusterId(Deadline deadline);
 
@@ -98,12 +90,6 @@ public interface Backend extends AutoCloseable {
      * Completes with its leader's warnings if the region could commit a write now. Writes nothing.
      */
     CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline);
-
-    CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline);
-
-    CompletableFuture<ClusterSettings> settings(Deadline deadline);
-
-    CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline);
 
     CompletableFuture<List<StoreInfo>> stores(Deadline deadline);
 
@@ -121,10 +107,6 @@ public interface Backend extends AutoCloseable {
      * Merges a region into its left neighbor on the same stores. Retries like {@link #splitRegion}.
      */
     CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline);
-
-    CompletableFuture<List<ActivitySample>> activity(long afterMillis, Deadline deadline);
-
-    CompletableFuture<List<ClusterEvent>> events(Deadline deadline);
 
     /** Ends the in-flight operations as described in {@link FlareDb#close}. Idempotent. */
     @Override

@@ -1,8 +1,5 @@
 package io.flaredb.client.internal.spi;
 
-import com.google.protobuf.ByteString;
-import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -52,15 +49,13 @@ public final class ClusterInfoMapper {
                 status.hasStats()
                         ? Optional.of(stats(status.getStats(), status.getRates()))
                         : Optional.empty(),
-                status.getReplacedBy() == 0
-                        ? OptionalLong.empty()
-                        : OptionalLong.of(status.getReplacedBy()),
+                unlessZero(status.getReplacedBy()),
                 lifecycle(status.getLifecycle()),
                 Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
                 version(status.getVersion()));
     }
 
-    public static ServerVersion version(NodeVersion version) {
+    private static ServerVersion version(NodeVersion version) {
         return new ServerVersion(version.getSoftware(), version.getMaxClusterVersion());
     }
 
@@ -102,16 +97,14 @@ public final class ClusterInfoMapper {
                 process.getCpuCores(),
                 process.getHeapUsedBytes(),
                 process.getHeapMaxBytes(),
-                process.getResidentBytes() == 0
-                        ? OptionalLong.empty()
-                        : OptionalLong.of(process.getResidentBytes()));
+                unlessZero(process.getResidentBytes()));
     }
 
     public static RegionInfo region(RegionRoute route) {
         Region region = route.getRegion();
         return new RegionInfo(
                 region.getId(),
-                new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey())),
+                KvMessageMapper.toRange(region),
                 new RegionInfo.Epoch(
                         region.getEpoch().getConfVersion(), region.getEpoch().getVersion()),
                 region.getPeersList().stream().map(Peer::getStoreId).toList(),
@@ -136,8 +129,8 @@ public final class ClusterInfoMapper {
         };
     }
 
-    private static Bytes bytes(ByteString key) {
-        return Bytes.wrap(key.toByteArray());
+    static OptionalLong unlessZero(long value) {
+        return value == 0 ? OptionalLong.empty() : OptionalLong.of(value);
     }
 
     /**
@@ -172,11 +165,7 @@ public final class ClusterInfoMapper {
                 status.hasVersion() ? Optional.of(version(status.getVersion())) : Optional.empty());
     }
 
-    public static List<ActivitySample> activity(List<TrafficSample> samples) {
-        return samples.stream().map(ClusterInfoMapper::sample).toList();
-    }
-
-    private static ActivitySample sample(TrafficSample sample) {
+    public static ActivitySample sample(TrafficSample sample) {
         return new ActivitySample(
                 Instant.ofEpochMilli(sample.getTimeMs()),
                 rates(sample.getRates()),
@@ -196,7 +185,7 @@ public final class ClusterInfoMapper {
 
     private static ActivitySample.RangeRates range(RangeTraffic range) {
         return new ActivitySample.RangeRates(
-                new KeyRange(bytes(range.getStartKey()), bytes(range.getEndKey())),
+                KvMessageMapper.toRange(range.getStartKey(), range.getEndKey()),
                 rates(range.getRates()));
     }
 
@@ -209,11 +198,7 @@ public final class ClusterInfoMapper {
                 rates.getConflictsPerSecond());
     }
 
-    public static List<ClusterEvent> events(List<EventRecord> events) {
-        return events.stream().map(ClusterInfoMapper::event).toList();
-    }
-
-    private static ClusterEvent event(EventRecord event) {
+    public static ClusterEvent event(EventRecord event) {
         return new ClusterEvent(
                 Instant.ofEpochMilli(event.getTimeMs()),
                 event.getWarning() ? ClusterEvent.Severity.WARNING : ClusterEvent.Severity.INFO,

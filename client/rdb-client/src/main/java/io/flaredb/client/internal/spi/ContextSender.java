@@ -51,14 +51,6 @@ public record ContextSender(Supplier<RegionContext> fields, KvSender sender) imp
     }
 
     private RegionRef withFields(RegionRef region) {
-        return withFields(region, fields.get());
-    }
-
-    /** Returns the region with a request context that has these fields. */
-    static RegionRef withFields(RegionRef region, RegionContext fields) {
-        return new RegionRef.Plain(
-                region.regionId(),
-                region.range(),
-                region.context().toBuilder().mergeFrom(fields).build());
+        return region.withFields(fields.get());
     }
 }

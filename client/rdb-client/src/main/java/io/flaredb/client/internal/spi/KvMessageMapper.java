@@ -26,6 +26,7 @@ import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.Incremented;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.meta.Region;
@@ -86,7 +87,17 @@ public final class KvMessageMapper {
     }
 
     public static KeyRange toRange(Region region) {
-        return new KeyRange(toBytes(region.getStartKey()), toBytes(region.getEndKey()));
+        return toRange(region.getStartKey(), region.getEndKey());
+    }
+
+    public static KeyRange toRange(ByteString start, ByteString end) {
+        return new KeyRange(toBytes(start), toBytes(end));
+    }
+
+    /** Returns a copy of a request with this {@code start_key} and {@code end_key}. */
+    public static <Q> Q withRange(Q request, KeyRange range) {
+        Q started = MessageFields.with(request, "start_key", toProto(range.startInclusive()));
+        return MessageFields.with(started, "end_key", toProto(range.endExclusive()));
     }
 
     public static KeyValue toEntry(io.flaredb.proto.kv.KeyValue entry) {

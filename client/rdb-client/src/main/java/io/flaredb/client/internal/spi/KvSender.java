@@ -3,8 +3,12 @@ package io.flaredb.client.internal.spi;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.RequestId;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -60,4 +64,29 @@ public interface KvSender {
      */
     <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
             KvWrite<Q, R, T> write, Deadline deadline);
+
+    /** Like the other overload, for a request that needs only the context of each attempt. */
+    default <Q, R> CompletableFuture<R> read(
+            KvMethod<Q, R> method, Bytes key, Q request, Deadline deadline) {
+        return read(
+                method,
+                key,
+                region -> MessageFields.withContext(request, region.context()),
+                (region, response) -> response,
+                deadline);
+    }
+
+    /** Like the other overload, for a request that needs only the context and the request ID. */
+    default <Q, R> CompletableFuture<R> write(
+            KvMethod<Q, R> method,
+            List<Bytes> keys,
+            Q request,
+            Function<R, WriteOutcome> outcome,
+            Deadline deadline) {
+        BiFunction<RegionRef, RequestId, Q> attempt =
+                (region, id) ->
+                        MessageFields.withRequestId(
+                                MessageFields.withContext(request, region.context()), id);
+        return write(new KvWrite<>(method, keys, attempt, response -> response, outcome), deadline);
+    }
 }

@@ -14,15 +14,18 @@ public interface RegionRef {
     /** Returns the context that a request to this region must carry. */
     RegionContext context();
 
+    /** Returns this view with further fields in its context. */
+    default RegionRef withFields(RegionContext fields) {
+        return new Plain(regionId(), range(), context().toBuilder().mergeFrom(fields).build());
+    }
+
     /** A view that consists of nothing but these values. */
     record Plain(long regionId, KeyRange range, RegionContext context) implements RegionRef {}
 
     static RegionRef of(Region region) {
         return new Plain(
                 region.getId(),
-                new KeyRange(
-                        KvMessageMapper.toBytes(region.getStartKey()),
-                        KvMessageMapper.toBytes(region.getEndKey())),
+                KvMessageMapper.toRange(region),
                 RegionContext.newBuilder()
                         .setRegionId(region.getId())
                         .setRegionEpoch(region.getEpoch())

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.spi;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.SchedulerInfo.Action;
@@ -13,7 +12,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 
 /** Converts the placement driver's settings and schedulers into the records of the API. */
 public final class SchedulingMapper {
@@ -28,9 +26,7 @@ public final class SchedulingMapper {
                 response.getClusterVersion(),
                 regions.getMaxSizeBytes(),
                 Duration.ofMillis(regions.getMergeDelayMs()),
-                regions.getProtectedPrefixesList().stream()
-                        .map(prefix -> Bytes.wrap(prefix.toByteArray()))
-                        .toList());
+                regions.getProtectedPrefixesList().stream().map(KvMessageMapper::toBytes).toList());
     }
 
     public static List<SchedulerInfo> schedulers(ListSchedulersResponse response) {
@@ -56,13 +52,9 @@ public final class SchedulingMapper {
                     case STEP_KIND_MERGE -> Action.MERGE;
                     case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> Action.UNKNOWN;
                 },
-                storeId(step.getSourceStoreId()),
-                storeId(step.getTargetStoreId()),
+                ClusterInfoMapper.unlessZero(step.getSourceStoreId()),
+                ClusterInfoMapper.unlessZero(step.getTargetStoreId()),
                 Instant.ofEpochMilli(step.getCreatedMs()),
                 Optional.of(step.getLastError()).filter(error -> !error.isEmpty()));
-    }
-
-    private static OptionalLong storeId(long id) {
-        return id == 0 ? OptionalLong.empty() : OptionalLong.of(id);
     }
 }

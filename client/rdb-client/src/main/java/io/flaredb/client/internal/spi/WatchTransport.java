@@ -24,10 +24,7 @@ public interface WatchTransport {
     /** Returns a transport that adds fields to the context of every request. */
     default WatchTransport withFields(RegionContext fields) {
         return (key, request, deadline) ->
-                open(
-                        key,
-                        region -> request.apply(ContextSender.withFields(region, fields)),
-                        deadline);
+                open(key, region -> request.apply(region.withFields(fields)), deadline);
     }
 
     /** An open stream, which receives responses only as fast as they are requested. */

@@ -20,7 +20,7 @@ public final class WriteOutcomes {
     private WriteOutcomes() {}
 
     /** Returns the outcome of a successful write that has no result. */
-    public static WriteOutcome written(@Nullable Void unused) {
+    public static WriteOutcome written(@Nullable Object response) {
         return new WriteOutcome.Written();
     }
 

@@ -28,6 +28,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.grpc.Context;
@@ -117,7 +118,7 @@ public final class BackendClusterClient implements ClusterClient {
             Deadline deadline) {
         boolean needsId =
                 method.kind() == KvMethod.Kind.WRITE
-                        && RequestFields.requestId(request).equals(RequestId.getDefaultInstance());
+                        && MessageFields.requestId(request).equals(RequestId.getDefaultInstance());
         RequestTicket ticket =
                 needsId
                         ? localSessions.getUnchecked(user.getOnBehalfOf()).next(attempt.regionId())
@@ -148,7 +149,6 @@ public final class BackendClusterClient implements ClusterClient {
                         senderFor(method, request, RegionContext.getDefaultInstance()),
                         method,
                         request,
-                        RequestFields.key(request),
                         context,
                         deadline));
     }
@@ -163,7 +163,7 @@ public final class BackendClusterClient implements ClusterClient {
                         detached(() ->
                                         local.execute(
                                                 method,
-                                                RequestFields.withContext(
+                                                MessageFields.withContext(
                                                         request, region.context())))
                                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS));
     }
@@ -198,7 +198,7 @@ public final class BackendClusterClient implements ClusterClient {
             case READ ->
                     method.context(request).getStaleRead() ? backend.kv().stale() : backend.kv();
             case WRITE -> {
-                RequestId id = RequestFields.requestId(request);
+                RequestId id = MessageFields.requestId(request);
                 yield id.equals(RequestId.getDefaultInstance())
                         ? writers.getUnchecked(user.getOnBehalfOf())
                         : backend.kv(id);
@@ -219,10 +219,7 @@ public final class BackendClusterClient implements ClusterClient {
                 new LeaseRequests(new LocalFirstSender(local, backend.coordinationKv()), deadline);
         // The leases of this store must not wait for the routes of the others.
         var groups = leaseIds.stream().collect(partitioningBy(id -> local.findLed(id) != null));
-        return CompletableFuture.allOf(
-                groups.values().stream()
-                        .map(ids -> detached(() -> requests.get(ids, each)))
-                        .toArray(CompletableFuture<?>[]::new));
+        return Futures.forEach(groups.values(), ids -> detached(() -> requests.get(ids, each)));
     }
 
     @Override

@@ -2,11 +2,11 @@ package io.flaredb.client.internal.store;
 
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.operation.BatchReader;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.proto.kv.MessageFields;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 
 /**
  * Collects the response to a batch get from several regions: the entries of the longest prefix of
@@ -26,57 +25,37 @@ import java.util.function.Function;
  * @param <E> the entry message
  */
 final class BatchGetPage<E extends MessageLite> {
-    /**
-     * The entries that exist among some keys.
-     *
-     * @param keysDone the keys that were read
-     */
-    record Found<E>(List<Bytes> keysDone, List<E> entries) {}
 
-    private final Function<List<Bytes>, CompletableFuture<Found<E>>> reader;
-    private final Function<E, ByteString> keyOf;
+    private final BatchReader<?, ?, E> reader;
     private final PageLimit allowance;
     private final Set<Bytes> done = new HashSet<>();
     private final Map<Bytes, E> found = new HashMap<>();
     private List<Bytes> keys; // the prefix that may still fit
 
-    /**
-     * Creates an empty page.
-     *
-     * @param reader reads the first of the given keys, and any number of the others
-     */
-    BatchGetPage(
-            List<Bytes> keys,
-            Function<List<Bytes>, CompletableFuture<Found<E>>> reader,
-            Function<E, ByteString> keyOf,
-            PageLimit allowance) {
+    /** Creates an empty page. */
+    BatchGetPage(List<Bytes> keys, BatchReader<?, ?, E> reader, PageLimit allowance) {
         this.keys = keys;
         this.reader = reader;
-        this.keyOf = keyOf;
         this.allowance = allowance;
     }
 
     /** Reads the page. It covers at least the first key. */
-    CompletableFuture<Found<E>> read() {
+    <R> CompletableFuture<R> read(R emptyResponse) {
         long sizeBytes = dropKeysThatDoNotFit();
         List<Bytes> pending = keys.stream().filter(key -> !done.contains(key)).distinct().toList();
         if (!pending.isEmpty() && (done.isEmpty() || allowance.tryContinue(sizeBytes))) {
-            return reader.apply(pending)
+            return reader.readFirstRegion(pending)
                     .thenCompose(part -> {
                         done.addAll(part.keysDone());
-                        part.entries()
-                                .forEach(entry ->
-                                        found.put(
-                                                KvMessageMapper.toBytes(keyOf.apply(entry)),
-                                                entry));
-                        return read();
+                        found.putAll(part.found());
+                        return read(emptyResponse);
                     });
         }
         List<Bytes> keysDone = keys.stream().takeWhile(done::contains).toList();
+        List<E> entries = keysDone.stream().map(found::get).filter(Objects::nonNull).toList();
+        R response = MessageFields.with(emptyResponse, "entries", entries);
         return CompletableFuture.completedFuture(
-                new Found<>(
-                        keysDone,
-                        keysDone.stream().map(found::get).filter(Objects::nonNull).toList()));
+                MessageFields.with(response, "keys_done", keysDone.size()));
     }
 
     /** Returns the size of the entries that remain. */

@@ -1,16 +1,21 @@
 package io.flaredb.client.internal.store;
 
+import static com.google.protobuf.CodedOutputStream.computeBytesSize;
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
+import com.google.common.hash.HashCode;
+import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.operation.BatchReader;
 import io.flaredb.client.internal.operation.BatchWriter;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.Page;
@@ -20,7 +25,6 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
-import io.flaredb.client.internal.store.BatchGetPage.Found;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -37,36 +41,44 @@ import io.flaredb.proto.kv.DeleteRangeResponse;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
-import io.flaredb.proto.kv.RawBatchPutResponse;
 import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.SnapshotOpenRequest;
+import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.VersionedEntry;
+import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.ToIntFunction;
+import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Executes one validated request with the Java client's operations, and builds the response that a
  * single region with all keys would give.
  */
 record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
+    private static final SecureRandom RANDOM = new SecureRandom();
+
     /** Starts the request. Every operation that is not listed here has one key. */
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
     <Q, R> CompletableFuture<R> start(KvMethod<Q, R> method, Q request) {
@@ -75,79 +87,102 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
 
     @SuppressWarnings("unchecked") // the type of a request determines the type of its method
     private <Q, R> CompletableFuture<?> dispatch(KvMethod<Q, R> method, Q request) {
+        LeaseRequests leases = new LeaseRequests(kv, deadline);
         if (request instanceof RawScanRequest scan) {
-            return rawScan(scan);
+            return scan(KvMethod.RAW_SCAN, scan, RawScanResponse::getEntriesList);
         } else if (request instanceof CasScanRequest scan) {
-            return casScan(scan);
-        } else if (request instanceof CountRequest count) {
-            return count(
-                    (KvMethod<CountRequest, CountResponse>) method,
-                    range(count.getStartKey(), count.getEndKey()),
-                    0);
+            return scan(KvMethod.CAS_SCAN, scan, CasScanResponse::getEntriesList);
+        } else if (request instanceof CountRequest) {
+            return count((KvMethod<CountRequest, CountResponse>) method, rangeOf(request), 0);
         } else if (request instanceof RawBatchGetRequest get) {
-            return rawBatchGet(get);
+            return batchGet(
+                    KvMethod.RAW_BATCH_GET,
+                    get.getKeysList(),
+                    RawBatchGetResponse::getEntriesList,
+                    KeyValue::getKey);
         } else if (request instanceof CasBatchGetRequest get) {
-            return casBatchGet(get);
+            return batchGet(
+                    KvMethod.CAS_BATCH_GET,
+                    get.getKeysList(),
+                    CasBatchGetResponse::getEntriesList,
+                    VersionedEntry::getKey);
         } else if (request instanceof RawBatchPutRequest put) {
-            return new BatchWriter(kv, deadline)
-                    .putAll(put.getEntriesList().stream().map(KvMessageMapper::toEntry).toList())
-                    .thenApply(unused -> RawBatchPutResponse.getDefaultInstance());
+            var entries = put.getEntriesList().stream().map(KvMessageMapper::toEntry).toList();
+            return emptyAfter(new BatchWriter(kv, deadline).putAll(entries), method);
         } else if (request instanceof CasBatchRequest batch) {
-            return new BatchWriter(kv, deadline)
-                    .swapAll(
-                            batch.getOperationsList().stream()
-                                    .map(operation -> toBytes(operation.getKey()))
-                                    .toList(),
-                            batch.getOperationsList());
-        } else if (request instanceof DeleteRangeRequest delete) {
-            return new RangeDeleter(
-                            kv,
-                            (KvMethod<DeleteRangeRequest, DeleteRangeResponse>) method,
-                            deadline)
-                    .delete(range(delete.getStartKey(), delete.getEndKey()))
-                    .thenApply(unused -> DeleteRangeResponse.getDefaultInstance());
+            var keys = batch.getOperationsList().stream().map(each -> toBytes(each.getKey()));
+            return new BatchWriter(kv, deadline).swapAll(keys.toList(), batch.getOperationsList());
+        } else if (request instanceof DeleteRangeRequest) {
+            var delete = (KvMethod<DeleteRangeRequest, DeleteRangeResponse>) method;
+            return emptyAfter(
+                    new RangeDeleter(kv, delete, deadline).delete(rangeOf(request)), method);
         } else if (request instanceof LeaseGrantRequest grant) {
-            return leases().grant(grant);
+            return leases.grant(idPrefix(grant), grant.getTtlMs());
         } else if (request instanceof LeaseKeepAliveRequest keepAlive) {
-            return leases().keepAlive(keepAlive);
+            return leases.keepAlive(toKeys(keepAlive.getLeaseIdsList()))
+                    .thenApply(
+                            ttls -> LeaseKeepAliveResponse.newBuilder().addAllTtlMs(ttls).build());
         } else if (request instanceof LeaseRevokeRequest revoke) {
-            return leases().revoke(revoke);
+            return leases.revoke(toBytes(revoke.getLeaseId()));
         } else if (request instanceof LeaseGetRequest get) {
-            return leases().get(get);
+            return leases.get(toKeys(get.getLeaseIdsList()))
+                    .thenApply(found -> LeaseGetResponse.newBuilder().addAllLeases(found).build());
         } else if (request instanceof LeaseListRequest list) {
-            return leases().list(list);
+            return leases.listPage(list.hasOwner() ? list.getOwner() : null, rangeOf(request))
+                    .thenApply(page -> toResponse(method, "leases", page, false));
         } else if (request instanceof LeaseKeysRequest keys) {
-            return leases().keys(keys);
+            return leaseKeys(keys);
         } else if (request instanceof LeaseReleaseRequest release) {
-            return leases().release(release);
+            return emptyAfter(
+                    leases.release(toBytes(release.getLeaseId()), rangeOf(request)), method);
         } else if (request instanceof ResolveWriteRequest resolve) {
             return resolve(resolve);
         }
-        Bytes key =
-                request instanceof CommitRequest commit
-                        ? KvMessageMapper.anchorOf(commit)
-                        : RequestFields.key(request);
-        return sendByKey(kv, method, request, key, RegionRef::context, deadline);
+        return sendByKey(kv, method, request, RegionRef::context, deadline);
     }
 
-    private ForwardedLeaseRequest leases() {
-        return new ForwardedLeaseRequest(new LeaseRequests(kv, deadline), allowance);
+    private static <R> CompletableFuture<R> emptyAfter(
+            CompletableFuture<Void> write, KvMethod<?, R> method) {
+        return write.thenApply(done -> method.emptyResponse());
     }
 
-    /** Sends a whole request to the region that contains a key. */
+    /**
+     * A retry must reach the same region through any node, so its request ID determines the prefix.
+     */
+    private static Bytes idPrefix(LeaseGrantRequest request) {
+        if (!request.getIdPrefix().isEmpty()) {
+            return toBytes(request.getIdPrefix());
+        }
+        RequestId id = request.getRequestId();
+        long seed =
+                id.equals(RequestId.getDefaultInstance()) ? RANDOM.nextLong() : id.getClientId();
+        HashCode hash = Hashing.sha256().newHasher().putLong(seed).putLong(id.getSequence()).hash();
+        return Bytes.wrap(hash.asBytes()).slice(0, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
+    }
+
+    private static Bytes keyOf(Object request) {
+        if (request instanceof CommitRequest commit) {
+            return KvMessageMapper.anchorOf(commit);
+        }
+        return request instanceof SnapshotOpenRequest || request instanceof SnapshotUpdateRequest
+                ? rangeOf(request).startInclusive()
+                : toBytes(MessageFields.get(request, "key", ByteString.class));
+    }
+
+    /** Sends a whole request to the region that contains its key. */
     static <Q, R> CompletableFuture<R> sendByKey(
             KvSender kv,
             KvMethod<Q, R> method,
             Q request,
-            Bytes key,
             Function<RegionRef, RegionContext> context,
             Deadline deadline) {
+        Bytes key = keyOf(request);
         if (method.kind() != KvMethod.Kind.WRITE) {
             return kv.read(
                     method,
                     key,
-                    region -> RequestFields.withContext(request, context.apply(region)),
-                    (unused, response) -> response,
+                    region -> MessageFields.withContext(request, context.apply(region)),
+                    (region, response) -> response,
                     deadline);
         }
         return kv.write(
@@ -155,11 +190,11 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                         method,
                         List.of(key),
                         (region, id) ->
-                                RequestFields.withRequestId(
-                                        RequestFields.withContext(request, context.apply(region)),
+                                MessageFields.withRequestId(
+                                        MessageFields.withContext(request, context.apply(region)),
                                         id),
                         response -> response,
-                        unused -> {
+                        late -> {
                             throw new IllegalStateException(
                                     "only an embedded store converts a late result");
                         }),
@@ -168,7 +203,8 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
 
     private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {
         AtomicInteger attempts = new AtomicInteger();
-        return kv.read(
+        var resolved =
+                kv.read(
                         KvMethod.RESOLVE_WRITE,
                         toBytes(request.getKey()),
                         region -> {
@@ -180,11 +216,9 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                             attempts.incrementAndGet();
                             return request.toBuilder().setContext(region.context()).build();
                         },
-                        (unused, response) -> response,
-                        deadline)
-                .exceptionallyCompose(error ->
-                        CompletableFuture.failedFuture(
-                                resolveFailure(Futures.unwrap(error), attempts.get())));
+                        (region, response) -> response,
+                        deadline);
+        return Futures.mapFailure(resolved, failure -> resolveFailure(failure, attempts.get()));
     }
 
     /**
@@ -200,34 +234,33 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                 : cause;
     }
 
-    private CompletableFuture<RawScanResponse> rawScan(RawScanRequest scan) {
+    private <Q, R, E extends MessageLite> CompletableFuture<R> scan(
+            KvMethod<Q, R> method, Q request, Function<R, List<E>> entries) {
+        int limit = MessageFields.get(request, "limit", Integer.class);
+        boolean reverse = MessageFields.get(request, "reverse", Boolean.class);
+        var reader = ScanPager.scan(kv, method, request, entries);
         return fillPage(
-                        ScanPager.rawPages(
-                                kv, scan.getReverse(), scan.getKeysOnly(), entry -> entry),
-                        range(scan.getStartKey(), scan.getEndKey()),
-                        scan.getLimit(),
+                        reader,
+                        entry -> computeMessageSize(1, entry),
+                        rangeOf(request),
+                        limit,
                         new ArrayList<>(),
                         0)
-                .thenApply(page -> {
-                    var response = RawScanResponse.newBuilder().addAllEntries(page.entries());
-                    resumeKey(page, scan.getReverse()).ifPresent(response::setResumeKey);
-                    return response.build();
-                });
+                .thenApply(page -> toResponse(method, "entries", page, reverse));
     }
 
-    private CompletableFuture<CasScanResponse> casScan(CasScanRequest scan) {
+    private CompletableFuture<LeaseKeysResponse> leaseKeys(LeaseKeysRequest request) {
+        ScanPager.PageReader<ByteString> reader =
+                (range, limit, until) ->
+                        new LeaseRequests(kv, until).keysPage(toBytes(request.getLeaseId()), range);
         return fillPage(
-                        ScanPager.casPages(
-                                kv, scan.getReverse(), scan.getKeysOnly(), entry -> entry),
-                        range(scan.getStartKey(), scan.getEndKey()),
-                        scan.getLimit(),
+                        reader,
+                        key -> computeBytesSize(1, key),
+                        rangeOf(request),
+                        Integer.MAX_VALUE,
                         new ArrayList<>(),
                         0)
-                .thenApply(page -> {
-                    var response = CasScanResponse.newBuilder().addAllEntries(page.entries());
-                    resumeKey(page, scan.getReverse()).ifPresent(response::setResumeKey);
-                    return response.build();
-                });
+                .thenApply(page -> toResponse(KvMethod.LEASE_KEYS, "keys", page, false));
     }
 
     /**
@@ -235,19 +268,16 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
      *
      * @param sizeBytes the size of {@code entries}
      */
-    private <E extends MessageLite> CompletableFuture<Page<E>> fillPage(
+    private <E> CompletableFuture<Page<E>> fillPage(
             ScanPager.PageReader<E> reader,
+            ToLongFunction<E> sizeOf,
             KeyRange range,
             int limit,
             List<E> entries,
             long sizeBytes) {
         return reader.read(range, limit - entries.size(), deadline)
                 .thenCompose(next -> {
-                    long totalBytes =
-                            sizeBytes
-                                    + next.entries().stream()
-                                            .mapToLong(entry -> computeMessageSize(1, entry))
-                                            .sum();
+                    long totalBytes = sizeBytes + next.entries().stream().mapToLong(sizeOf).sum();
                     if (!entries.isEmpty() && !allowance.fits(totalBytes)) {
                         return CompletableFuture.completedFuture(new Page<>(entries, range));
                     }
@@ -258,7 +288,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                                     && entries.size() < limit
                                     && allowance.fits(2 * totalBytes - sizeBytes)
                                     && allowance.tryContinue(totalBytes)
-                            ? fillPage(reader, remaining, limit, entries, totalBytes)
+                            ? fillPage(reader, sizeOf, remaining, limit, entries, totalBytes)
                             : CompletableFuture.completedFuture(new Page<>(entries, remaining));
                 });
     }
@@ -272,92 +302,42 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                     if (remaining != null && allowance.tryContinue(0)) {
                         return count(method, remaining, total);
                     }
-                    var response = CountResponse.newBuilder().setCount(total);
-                    resumeKey(page, false).ifPresent(response::setResumeKey);
-                    return CompletableFuture.completedFuture(response.build());
+                    var response = CountResponse.newBuilder().setCount(total).build();
+                    return CompletableFuture.completedFuture(
+                            withResumeKey(response, remaining, false));
                 });
     }
 
-    private CompletableFuture<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest get) {
-        return batchGet(
-                        KvMethod.RAW_BATCH_GET,
-                        get.getKeysList(),
-                        (context, keys) ->
-                                RawBatchGetRequest.newBuilder()
-                                        .setContext(context)
-                                        .addAllKeys(keys)
-                                        .build(),
-                        RawBatchGetResponse::getKeysDone,
-                        RawBatchGetResponse::getEntriesList,
-                        KeyValue::getKey)
-                .thenApply(page ->
-                        RawBatchGetResponse.newBuilder()
-                                .addAllEntries(page.entries())
-                                .setKeysDone(page.keysDone().size())
-                                .build());
-    }
-
-    private CompletableFuture<CasBatchGetResponse> casBatchGet(CasBatchGetRequest get) {
-        return batchGet(
-                        KvMethod.CAS_BATCH_GET,
-                        get.getKeysList(),
-                        (context, keys) ->
-                                CasBatchGetRequest.newBuilder()
-                                        .setContext(context)
-                                        .addAllKeys(keys)
-                                        .build(),
-                        CasBatchGetResponse::getKeysDone,
-                        CasBatchGetResponse::getEntriesList,
-                        VersionedEntry::getKey)
-                .thenApply(page ->
-                        CasBatchGetResponse.newBuilder()
-                                .addAllEntries(page.entries())
-                                .setKeysDone(page.keysDone().size())
-                                .build());
-    }
-
-    private <Q, R, E extends MessageLite> CompletableFuture<Found<E>> batchGet(
+    private <Q, R, E extends MessageLite> CompletableFuture<R> batchGet(
             KvMethod<Q, R> method,
             List<ByteString> keys,
-            BiFunction<RegionContext, List<ByteString>, Q> request,
-            ToIntFunction<R> keysDone,
             Function<R, List<E>> entries,
             Function<E, ByteString> keyOf) {
-        Function<List<Bytes>, CompletableFuture<Found<E>>> reader =
-                pending ->
-                        kv.read(
-                                method,
-                                pending.get(0),
-                                region ->
-                                        request.apply(
-                                                region.context(),
-                                                keysIn(region, pending).stream()
-                                                        .map(KvMessageMapper::toProto)
-                                                        .toList()),
-                                (region, response) ->
-                                        new Found<>(
-                                                keysIn(region, pending)
-                                                        .subList(0, keysDone.applyAsInt(response)),
-                                                entries.apply(response)),
-                                deadline);
-        return new BatchGetPage<>(
-                        keys.stream().map(KvMessageMapper::toBytes).toList(),
-                        reader,
-                        keyOf,
-                        allowance)
-                .read();
+        var reader = BatchReader.ofBatchGet(kv, method, entries, keyOf, deadline);
+        return new BatchGetPage<>(toKeys(keys), reader, allowance).read(method.emptyResponse());
     }
 
-    private static List<Bytes> keysIn(RegionRef region, List<Bytes> keys) {
-        return keys.stream().filter(region.range()::contains).toList();
+    private static List<Bytes> toKeys(List<ByteString> keys) {
+        return keys.stream().map(KvMessageMapper::toBytes).toList();
     }
 
-    private static KeyRange range(ByteString start, ByteString end) {
-        return new KeyRange(toBytes(start), toBytes(end));
+    private static KeyRange rangeOf(Object request) {
+        return KvMessageMapper.toRange(
+                MessageFields.get(request, "start_key", ByteString.class),
+                MessageFields.get(request, "end_key", ByteString.class));
     }
 
-    private static Optional<ByteString> resumeKey(Page<?> page, boolean reverse) {
-        return Optional.ofNullable(page.remaining())
-                .map(range -> toProto(reverse ? range.endExclusive() : range.startInclusive()));
+    private static <R> R toResponse(
+            KvMethod<?, R> method, String entriesField, Page<?> page, boolean reverse) {
+        R response = MessageFields.with(method.emptyResponse(), entriesField, page.entries());
+        return withResumeKey(response, page.remaining(), reverse);
+    }
+
+    private static <R> R withResumeKey(R response, @Nullable KeyRange remaining, boolean reverse) {
+        if (remaining == null) {
+            return response;
+        }
+        Bytes key = reverse ? remaining.endExclusive() : remaining.startInclusive();
+        return MessageFields.with(response, "resume_key", toProto(key));
     }
 }

@@ -10,6 +10,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionError;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -116,7 +117,7 @@ final class LocalFirstRequest<Q, R> {
                         network.apply(
                                 ticket == null || rejected
                                         ? request
-                                        : RequestFields.withRequestId(request, ticket.id())))
+                                        : MessageFields.withRequestId(request, ticket.id())))
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         succeed(response);

@@ -114,7 +114,6 @@ record OptimisticTransaction(
                     Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
                             + written.stream().filter(KeyState::isDeleted).count();
             return priority.readerOf(range)
-                    .scanner()
                     .scanAll(range, options.withLimit(limit), deadline)
                     .thenApply(stored -> {
                         List<VersionedEntry> visible = merge(stored, written, options);
