@@ -127,9 +127,8 @@ record EmbeddedKvSender(
                 deadline,
                 () -> {
                     RegionRef region = regionOf(write.routingKey());
-                    if (deadline
-                            .isExpired()) { // for example, the function of an update used up the
-                        // time
+                    // For example, the function of an update has used up the time.
+                    if (deadline.isExpired()) {
                         throw new RetryableException("there was no time left to write");
                     }
                     Q request = write.request().apply(region, requestId);
@@ -172,7 +171,9 @@ record EmbeddedKvSender(
             Context context,
             Deadline deadline,
             Function<R, T> result) {
-        FutureResponder<R, T> responder = new FutureResponder<>(method, deadline, result);
+        var responder =
+                new FutureResponder<R, T>(
+                        this, method, deadline, result, new CompletableFuture<>());
         try {
             node.handler().execute(method, request, context, responder);
         } catch (RuntimeException | Error e) { // a write may already have been proposed
@@ -184,17 +185,13 @@ record EmbeddedKvSender(
     /**
      * Completes a future with the mapped response, or with the exception that the client expects.
      */
-    private final class FutureResponder<R, T extends @Nullable Object> implements Responder<R> {
-        private final CompletableFuture<T> future = new CompletableFuture<>();
-        private final KvMethod<?, R> method;
-        private final Deadline deadline;
-        private final Function<R, T> result;
-
-        FutureResponder(KvMethod<?, R> method, Deadline deadline, Function<R, T> result) {
-            this.method = method;
-            this.deadline = deadline;
-            this.result = result;
-        }
+    private record FutureResponder<R, T extends @Nullable Object>(
+            EmbeddedKvSender sender,
+            KvMethod<?, R> method,
+            Deadline deadline,
+            Function<R, T> result,
+            CompletableFuture<T> future)
+            implements Responder<R> {
 
         @Override
         public Duration timeout() {
@@ -206,7 +203,7 @@ record EmbeddedKvSender(
             RegionError error = method.regionError(response);
             if (error != null) {
                 future.completeExceptionally(
-                        unlessClosed(EmbeddedErrorMapper.ofRegionError(error)));
+                        sender.unlessClosed(EmbeddedErrorMapper.ofRegionError(error)));
                 return;
             }
             try {
@@ -224,9 +221,9 @@ record EmbeddedKvSender(
             }
             // Stop the store before the caller can start another operation.
             if (failure.code() == RequestFailure.Code.DATA_LOSS && failure.cause() != null) {
-                fatal.accept(failure.cause());
+                sender.fatal.accept(failure.cause());
             }
-            future.completeExceptionally(unlessClosed(EmbeddedErrorMapper.ofRead(failure)));
+            future.completeExceptionally(sender.unlessClosed(EmbeddedErrorMapper.ofRead(failure)));
         }
     }
 }

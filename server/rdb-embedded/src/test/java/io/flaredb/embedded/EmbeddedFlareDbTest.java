@@ -62,7 +62,9 @@ class EmbeddedFlareDbTest {
                         dir,
                         OPTIONS,
                         EmbeddedOptions.defaults(),
-                        timeout -> Deadline.after(timeout, expired::get))) {
+                        timeout -> Deadline.after(timeout, expired::get),
+                        Runtime.version().feature(),
+                        getClass().getClassLoader())) {
             Function<Optional<Bytes>, Bytes> slow =
                     value -> {
                         expired.set(true);

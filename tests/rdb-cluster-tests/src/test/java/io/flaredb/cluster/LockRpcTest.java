@@ -170,7 +170,7 @@ class LockRpcTest {
 
             held.close();
 
-            assertThatThrownBy(call::get).hasMessageContaining("the call has ended");
+            assertThatThrownBy(call::get).hasMessageContaining("stopped waiting for lock");
             await().until(() -> db.cas().get(name).isEmpty());
         }
     }

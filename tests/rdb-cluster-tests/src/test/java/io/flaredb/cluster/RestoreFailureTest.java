@@ -70,7 +70,7 @@ class RestoreFailureTest {
                         false,
                         new ClientIdentity(options.credentials(), options.token()),
                         options.metrics(),
-                        ClientThreads.unshared(),
+                        ClientThreads.unshared(null),
                         timer);
         KEYS.forEach(key -> db.cas().put(key, key));
         backup = root.resolve("backup");

@@ -195,7 +195,7 @@ class RetryAcrossRangeChangeTest {
                         false,
                         new ClientIdentity(options.credentials(), options.token()),
                         options.metrics(),
-                        ClientThreads.unshared(),
+                        ClientThreads.unshared(null),
                         timer);
         var request = hasCallerId ? deleteRange("", "") : DeleteRangeRequest.getDefaultInstance();
         var user = RegionContext.newBuilder().setOnBehalfOf("alice").build();

@@ -254,7 +254,7 @@ class WatchRpcTest {
                                 /* endpointsOnly= */ false,
                                 new ClientIdentity(InsecureChannelCredentials.create(), null),
                                 ClientMetrics.NONE,
-                                ClientThreads.unshared(),
+                                ClientThreads.unshared(null),
                                 timer);
                 var manager =
                         WatchManager.forNonBlockingListeners(backend, timer, ClientMetrics.NONE)) {

@@ -49,15 +49,10 @@ public final class MicrometerMetrics implements ClientMetrics {
         this.registry = registry;
         this.tags = Tags.of(tags);
         this.lostLeases =
-                Counter.builder("flaredb.client.leases.lost")
-                        .description("Automatically renewed leases that were lost")
-                        .tags(tags)
-                        .register(registry);
-        this.retries =
-                Counter.builder("flaredb.client.retries")
-                        .description("Requests that were retried or hedged")
-                        .tags(tags)
-                        .register(registry);
+                counter(
+                        "flaredb.client.leases.lost",
+                        "Automatically renewed leases that were lost");
+        this.retries = counter("flaredb.client.retries", "Requests that were retried or hedged");
         this.routeFallbacks =
                 counter(
                         "flaredb.client.route.fallbacks",
@@ -71,16 +66,11 @@ public final class MicrometerMetrics implements ClientMetrics {
                 counter("flaredb.client.watch.resyncs", "Resync events that watches delivered");
         this.watchDisconnects =
                 counter("flaredb.client.watch.disconnects", "Region streams that watches lost");
-        Gauge.builder("flaredb.client.watches", watches, LongAdder::sum)
-                .description("Open watches")
-                .tags(tags)
-                .strongReference(true)
-                .register(registry);
-        Gauge.builder("flaredb.client.in.flight", inFlight, LongAdder::sum)
-                .description("Operations that have started and not completed")
-                .tags(tags)
-                .strongReference(true)
-                .register(registry);
+        gauge("flaredb.client.watches", "Open watches", watches);
+        gauge(
+                "flaredb.client.in.flight",
+                "Operations that have started and not completed",
+                inFlight);
     }
 
     @Override
@@ -136,6 +126,14 @@ public final class MicrometerMetrics implements ClientMetrics {
 
     private Counter counter(String name, String description) {
         return Counter.builder(name).description(description).tags(tags).register(registry);
+    }
+
+    private void gauge(String name, String description, LongAdder value) {
+        Gauge.builder(name, value, LongAdder::sum)
+                .description(description)
+                .tags(tags)
+                .strongReference(true)
+                .register(registry);
     }
 
     private Timer register(String operation, String result) {

@@ -86,6 +86,17 @@ public final class Futures {
         return future.get();
     }
 
+    /** Waits for a cleanup that cannot fail. After an interrupt, it continues in the background. */
+    public static void awaitUnlessInterrupted(CompletableFuture<?> cleanup) {
+        try {
+            await(cleanup);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
     private record CompletionBlocker(CountDownLatch done) implements ForkJoinPool.ManagedBlocker {
         @Override
         public boolean block() throws InterruptedException {

@@ -335,10 +335,6 @@ public final class KvMethod<Q, R> {
             Function<BatchResponse, R> getResponse,
             BiConsumer<BatchResponse.Builder, R> setResponse) {
 
-        public BatchCommand wrapRequest(long id, Q request) {
-            return wrapRequest(id, request, 0);
-        }
-
         public BatchCommand wrapRequest(long id, Q request, int timeoutMs) {
             BatchCommand.Builder command =
                     BatchCommand.newBuilder().setId(id).setTimeoutMs(timeoutMs);

@@ -1,5 +1,6 @@
 package io.flaredb.pd.policy;
 
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -29,8 +30,8 @@ import org.slf4j.LoggerFactory;
 public final class PolicyPusher {
     private static final Logger LOG = LoggerFactory.getLogger(PolicyPusher.class);
 
-    /** Shorter than the time that a client gives one attempt of a change. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    /** A client gives one attempt of a change more than this time. */
+    private static final Duration TIMEOUT = ProtocolTimeouts.POLICY_CONFIRMATION;
 
     private final long clusterId;
     private final MetadataStore metadata;

@@ -1,6 +1,7 @@
 package io.flaredb.server.watch;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import java.time.Duration;
 
 /**
@@ -31,7 +32,7 @@ public record WatchLimits(
                     Duration.ofHours(1),
                     40_000,
                     HeapBudget.UNSENT_EVENTS.bytes(),
-                    Duration.ofSeconds(2),
+                    ProtocolTimeouts.WATCH_PROGRESS,
                     Duration.ofSeconds(5));
 
     public WatchLimits {

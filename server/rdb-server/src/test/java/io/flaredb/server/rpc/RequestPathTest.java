@@ -444,7 +444,7 @@ class RequestPathTest {
                                 FlareKvInternalGrpc.getBatchCommandsMethod(),
                                 CallOptions.DEFAULT.withDeadlineAfter(20, TimeUnit.SECONDS),
                                 BatchCommandsRequest.newBuilder()
-                                        .addCommands(batching.wrapRequest(1, request))
+                                        .addCommands(batching.wrapRequest(1, request, 0))
                                         .build())
                         .getResponses(0);
         if (response.hasError()) {

@@ -9,6 +9,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.ArgumentValidator;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -203,11 +204,12 @@ final class RangeChange {
     }
 
     private List<RegionInfo> regions() {
-        return FutureWaiter.read(calls.runner().start(deadline, backend::regions));
+        return FutureWaiter.read(
+                calls.runner().start(OperationRunner.ADMIN, deadline, backend::regions));
     }
 
     @CanIgnoreReturnValue
     private <T> T change(Function<Deadline, CompletableFuture<T>> request) {
-        return FutureWaiter.change(calls.runner().start(deadline, request));
+        return FutureWaiter.change(calls.runner().start(OperationRunner.ADMIN, deadline, request));
     }
 }

@@ -23,12 +23,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link Transaction} by waiting for the reads of an {@link AsyncTransaction}. */
-public final class BlockingTransaction implements Transaction {
-    private final AsyncTransaction async;
-
-    private BlockingTransaction(AsyncTransaction async) {
-        this.async = async;
-    }
+public record BlockingTransaction(AsyncTransaction async) implements Transaction {
 
     /**
      * Runs a transaction's body on the calling thread until it has committed.

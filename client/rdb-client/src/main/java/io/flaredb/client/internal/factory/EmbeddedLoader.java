@@ -23,25 +23,17 @@ public final class EmbeddedLoader {
     private EmbeddedLoader() {}
 
     public static FlareDb open(Path dataDir, FlareDbOptions options, EmbeddedOptions store) {
-        return open(dataDir, options, store, Deadline::after);
-    }
-
-    /** Like the other overload, but lets a test create the deadline of each operation. */
-    public static FlareDb open(
-            Path dataDir,
-            FlareDbOptions options,
-            EmbeddedOptions store,
-            Function<Duration, Deadline> deadlines) {
         return open(
                 dataDir,
                 options,
                 store,
-                deadlines,
+                Deadline::after,
                 Runtime.version().feature(),
                 FlareDb.class.getClassLoader());
     }
 
-    static FlareDb open(
+    /** Like the other overload, but lets a test choose the deadlines and the runtime. */
+    public static FlareDb open(
             Path dataDir,
             FlareDbOptions options,
             EmbeddedOptions store,

@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.keepalive;
 
+import com.google.common.collect.ArrayListMultimap;
+import com.google.common.collect.ListMultimap;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.lease.Lease;
@@ -9,14 +11,11 @@ import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Objects;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -79,7 +78,7 @@ public final class LeaseRenewer implements AutoCloseable {
 
     /** The valid leases. An ID has several if the application has called keepAlive for it again. */
     @GuardedBy("lock")
-    private final Map<LeaseId, List<ManagedLease>> byId = new HashMap<>();
+    private final ListMultimap<LeaseId, ManagedLease> byId = ArrayListMultimap.create();
 
     @GuardedBy("lock")
     private long nextSequence;
@@ -138,7 +137,7 @@ public final class LeaseRenewer implements AutoCloseable {
             if (closed) {
                 lease.state = State.TIMED_OUT;
             } else {
-                byId.computeIfAbsent(id, unused -> new ArrayList<>(1)).add(lease);
+                byId.put(id, lease);
                 onRenewed(lease, sentAt);
                 armTimer();
             }
@@ -160,7 +159,7 @@ public final class LeaseRenewer implements AutoCloseable {
     public void onEnded(LeaseId id) {
         List<Runnable> callbacks = new ArrayList<>();
         synchronized (lock) {
-            for (ManagedLease lease : List.copyOf(byId.getOrDefault(id, List.of()))) {
+            for (ManagedLease lease : List.copyOf(byId.get(id))) {
                 lose(lease, State.ENDED, callbacks);
             }
         }
@@ -182,7 +181,7 @@ public final class LeaseRenewer implements AutoCloseable {
     }
 
     private void onTimer() {
-        Map<LeaseId, List<ManagedLease>> due = new HashMap<>();
+        ListMultimap<LeaseId, ManagedLease> due = ArrayListMultimap.create();
         List<Runnable> callbacks = new ArrayList<>();
         long now;
         long timeoutNanos = Long.MAX_VALUE;
@@ -195,7 +194,7 @@ public final class LeaseRenewer implements AutoCloseable {
                 } else {
                     lease.state = State.RENEWING;
                     reschedule(lease, now + lease.ttlNanos);
-                    due.computeIfAbsent(lease.id, unused -> new ArrayList<>(1)).add(lease);
+                    due.put(lease.id, lease);
                     timeoutNanos = Math.min(timeoutNanos, lease.ttlNanos);
                 }
             }
@@ -248,11 +247,7 @@ public final class LeaseRenewer implements AutoCloseable {
         lease.state = finalState;
         lease.lossCallbacks.clear();
         queue.remove(lease);
-        List<ManagedLease> sameId = Objects.requireNonNull(byId.get(lease.id));
-        sameId.remove(lease);
-        if (sameId.isEmpty()) {
-            byId.remove(lease.id);
-        }
+        byId.remove(lease.id, lease);
     }
 
     private void dispatch(List<Runnable> callbacks) {
@@ -271,10 +266,10 @@ public final class LeaseRenewer implements AutoCloseable {
 
     /** Applies the results of the renewals that were sent together. */
     private final class Renewal implements LeaseTransport.RenewalListener {
-        private final Map<LeaseId, List<ManagedLease>> leases;
+        private final ListMultimap<LeaseId, ManagedLease> leases;
         private final long sentAt;
 
-        Renewal(Map<LeaseId, List<ManagedLease>> leases, long sentAt) {
+        Renewal(ListMultimap<LeaseId, ManagedLease> leases, long sentAt) {
             this.leases = leases;
             this.sentAt = sentAt;
         }
@@ -296,7 +291,7 @@ public final class LeaseRenewer implements AutoCloseable {
         private void complete(LeaseId id, boolean renewed) {
             synchronized (lock) {
                 long now = now();
-                for (ManagedLease lease : leases.getOrDefault(id, List.of())) {
+                for (ManagedLease lease : leases.get(id)) {
                     // isValid() may have returned false, so a late response must not revive the
                     // lease.
                     if (lease.state != State.RENEWING || now >= lease.lostAt()) {
@@ -410,13 +405,7 @@ public final class LeaseRenewer implements AutoCloseable {
 
         @Override
         public void close() {
-            try {
-                Futures.await(stop(true));
-            } catch (InterruptedException e) { // the revocation continues in the background
-                Thread.currentThread().interrupt();
-            } catch (ExecutionException e) {
-                throw new IllegalStateException(e);
-            }
+            Futures.awaitUnlessInterrupted(stop(true));
         }
 
         /** Stops the renewals. Only the first call may revoke the lease. */
@@ -438,7 +427,10 @@ public final class LeaseRenewer implements AutoCloseable {
             }
             dispatch(callbacks);
             if (revoke && mayExist) {
-                transport.revoke(id).whenComplete((unused, error) -> done.complete(null));
+                transport
+                        .revoke(id)
+                        .exceptionally(expiresInstead -> null)
+                        .thenAccept(done::complete);
             } else {
                 done.complete(null);
             }

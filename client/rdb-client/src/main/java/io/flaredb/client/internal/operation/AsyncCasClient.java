@@ -36,7 +36,6 @@ import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.TransactionPriority;
 import java.util.Collection;
@@ -117,9 +116,8 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setKey(toProto(key))
                         .setExpectedVersion(expectedVersion)
                         .setValue(toProto(value));
-        return ExpiryMapper.isChange(expiry)
-                ? request.setExpiry(ExpiryMapper.toProto(expiry))
-                : request;
+        ExpiryMapper.ifChange(expiry, request::setExpiry);
+        return request;
     }
 
     private static CasPutRequest putRequest(
@@ -130,9 +128,7 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setRequestId(id)
                         .setKey(toProto(key))
                         .setValue(toProto(value));
-        if (ExpiryMapper.isChange(expiry)) {
-            request.setExpiry(ExpiryMapper.toProto(expiry));
-        }
+        ExpiryMapper.ifChange(expiry, request::setExpiry);
         return request.build();
     }
 
@@ -144,9 +140,7 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setRequestId(id)
                         .setKey(toProto(key))
                         .setDelta(delta);
-        if (ExpiryMapper.isChange(expiry)) {
-            request.setExpiry(ExpiryMapper.toProto(expiry));
-        }
+        ExpiryMapper.ifChange(expiry, request::setExpiry);
         return request.build();
     }
 
@@ -216,13 +210,13 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
         return kv.read(
                 method,
                 key,
-                region -> getRequest(region, key).build(),
+                region ->
+                        CasGetRequest.newBuilder()
+                                .setContext(region.context())
+                                .setKey(toProto(key))
+                                .build(),
                 (region, response) -> KvMessageMapper.toValue(response),
                 deadline);
-    }
-
-    private static CasGetRequest.Builder getRequest(RegionRef region, Bytes key) {
-        return CasGetRequest.newBuilder().setContext(region.context()).setKey(toProto(key));
     }
 
     @Override
@@ -299,9 +293,7 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setContext(region.context())
                         .setRequestId(id)
                         .setKey(toProto(key));
-        if (ExpiryMapper.isChange(expiry)) {
-            request.setExpiry(ExpiryMapper.toProto(expiry));
-        }
+        ExpiryMapper.ifChange(expiry, request::setExpiry);
         return request.build();
     }
 
@@ -429,17 +421,12 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
     /** Returns a client whose reads reserve their keys. */
     public AsyncCasClient with(Supplier<TransactionPriority> priority) {
         return new AsyncCasClient(
-                withPriority(leaderKv, priority),
+                ContextSender.withPriority(leaderKv, priority),
                 leaderKv,
                 runner,
                 retry,
                 updates,
                 functionExecutor);
-    }
-
-    private static KvSender withPriority(KvSender sender, Supplier<TransactionPriority> priority) {
-        return new ContextSender(
-                () -> RegionContext.newBuilder().setPriority(priority.get()).build(), sender);
     }
 
     @Override
@@ -495,7 +482,8 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 Bytes value,
                 @Nullable TransactionPriority priority,
                 Deadline deadline) {
-            KvSender sender = priority == null ? kv : withPriority(kv, () -> priority);
+            KvSender sender =
+                    priority == null ? kv : ContextSender.withPriority(kv, () -> priority);
             return sender.write(
                     new KvWrite<>(
                             KvMethod.COMPARE_AND_SWAP,

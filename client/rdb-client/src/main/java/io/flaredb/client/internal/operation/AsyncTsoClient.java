@@ -11,7 +11,8 @@ public record AsyncTsoClient(Backend backend, OperationRunner runner) implements
     @Override
     public CompletableFuture<Long> next() {
         return runner.start(
-                "tso_next", deadline -> backend.timestamps(1, deadline), TimestampRange::first);
+                "tso_next",
+                deadline -> backend.timestamps(1, deadline).thenApply(TimestampRange::first));
     }
 
     @Override

@@ -19,21 +19,12 @@ import java.util.concurrent.Flow;
  * Implements {@link AsyncWatches}. A watch counts as an operation until it is established.
  * Thread-safe.
  */
-public final class AsyncWatchClient implements AsyncWatches {
-    private final WatchManager manager;
-    private final WatchTransport transport;
-    private final OperationRunner runner;
-
+public record AsyncWatchClient(
+        WatchManager manager, WatchTransport transport, OperationRunner runner)
+        implements AsyncWatches {
+    /** Creates a client that opens its streams with the transport of the manager. */
     public AsyncWatchClient(WatchManager manager, OperationRunner runner) {
         this(manager, manager.transport(), runner);
-    }
-
-    /** Creates a client that opens its streams with another transport than the manager's. */
-    public AsyncWatchClient(
-            WatchManager manager, WatchTransport transport, OperationRunner runner) {
-        this.manager = manager;
-        this.transport = transport;
-        this.runner = runner;
     }
 
     @Override

@@ -57,8 +57,9 @@ public final class KeepAliveSender implements LeaseTransport {
     private void renewBatch(List<LeaseId> ids, Deadline deadline, RenewalListener listener) {
         runner.start(
                         "lease_keep_alive",
-                        unused ->
-                                new LeaseRequests(kv, deadline)
+                        deadline,
+                        shared ->
+                                new LeaseRequests(kv, shared)
                                         .keepAlive(ids.stream().map(LeaseId::bytes).toList()))
                 .whenComplete((ttls, error) -> {
                     if (error != null && ids.size() > 1 && isPermissionDenied(error)) {

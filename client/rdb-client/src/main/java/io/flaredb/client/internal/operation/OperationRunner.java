@@ -36,7 +36,8 @@ import org.jspecify.annotations.Nullable;
  * futures on the appropriate thread. Thread-safe.
  */
 public final class OperationRunner {
-    private static final String ADMIN = "admin";
+    /** The name of all administrative operations in the metrics. */
+    public static final String ADMIN = "admin";
 
     private static final Map<Class<?>, String> FAILURE_NAMES =
             Map.of(
@@ -127,21 +128,13 @@ public final class OperationRunner {
         return start(ADMIN, operation);
     }
 
-    /** Like {@link #start(Function)}, for a step that has the deadline of a longer operation. */
-    public <T extends @Nullable Object> CompletableFuture<T> start(
-            Deadline shared, Function<Deadline, CompletableFuture<T>> operation) {
-        return start(ADMIN, ownDeadline -> operation.apply(shared));
-    }
-
     /**
-     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
-     * CompletionException}.
-     *
-     * @param name the operation's name in the metrics
+     * Like {@link #start(String, Function)}, for a step that has the deadline of a longer
+     * operation.
      */
     public <T extends @Nullable Object> CompletableFuture<T> start(
-            String name, Function<Deadline, CompletableFuture<T>> operation) {
-        return start(name, operation, value -> value);
+            String name, Deadline shared, Function<Deadline, CompletableFuture<T>> operation) {
+        return start(name, ownDeadline -> operation.apply(shared));
     }
 
     /**
@@ -192,13 +185,13 @@ public final class OperationRunner {
     }
 
     /**
-     * Like {@link #start(String, Function)}, but maps the result without the extra future that
-     * {@code thenApply} would allocate.
+     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
+     * CompletionException}.
+     *
+     * @param name the operation's name in the metrics
      */
-    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
-            String name,
-            Function<Deadline, CompletableFuture<A>> operation,
-            Function<A, T> mapper) {
+    public <T extends @Nullable Object> CompletableFuture<T> start(
+            String name, Function<Deadline, CompletableFuture<T>> operation) {
         if (lifecycle.closed) {
             return rejected(name, new RequestRejectedException("this client is closed"));
         }
@@ -213,7 +206,7 @@ public final class OperationRunner {
         }
         boolean measured = options.metrics() != ClientMetrics.NONE;
         long startNanos = measured ? System.nanoTime() : 0;
-        CompletableFuture<A> running;
+        CompletableFuture<T> running;
         try {
             running = operation.apply(lifecycle.deadlines.apply(timeout.get()));
         } catch (Exception e) { // for example, an invalid request
@@ -239,7 +232,7 @@ public final class OperationRunner {
                         .operationCompleted(
                                 name, resultName(value, error), System.nanoTime() - startNanos);
             }
-            Runnable completion = () -> complete(result, value, mapper, error, executor);
+            Runnable completion = () -> complete(result, value, error, executor);
             if (stages == null) {
                 completion.run();
             } else {
@@ -265,18 +258,10 @@ public final class OperationRunner {
                 : "ok";
     }
 
-    private static <A extends @Nullable Object, T extends @Nullable Object> void complete(
-            CompletableFuture<T> result,
-            A value,
-            Function<A, T> mapper,
-            @Nullable Throwable error,
-            Executor executor) {
+    private static <T extends @Nullable Object> void complete(
+            CompletableFuture<T> result, T value, @Nullable Throwable error, Executor executor) {
         if (error == null) {
-            try {
-                result.complete(mapper.apply(value));
-            } catch (Throwable e) { // otherwise the caller would wait forever
-                result.completeExceptionally(e);
-            }
+            result.complete(value);
             return;
         }
         Throwable cause = Futures.unwrap(error);

@@ -35,7 +35,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
 
     /** A shorter call may have had only the last part of the timeout of a lookup. */
-    private static final long SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+    private static final long SILENCE_NANOS = AttemptTimeouts.LOOKUP.toNanos() / 2;
 
     /**
      * With thousands of clients, frequent searches are costly, above all while a member is down.

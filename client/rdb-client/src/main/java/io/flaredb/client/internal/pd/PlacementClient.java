@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.pd;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -54,8 +55,9 @@ public final class PlacementClient {
     private static final int REGIONS_PER_CALL = 1_000;
     private static final long MEMBER_PROBE_NANOS = Duration.ofSeconds(1).toNanos();
 
-    /** The leader waits up to 2 s for the other servers to confirm a change. */
-    private static final Duration MIN_POLICY_ATTEMPT = Duration.ofSeconds(3);
+    /** Allows a second for the commit that precedes the confirmation. */
+    private static final Duration MIN_POLICY_ATTEMPT =
+            ProtocolTimeouts.POLICY_CONFIRMATION.plusSeconds(1);
 
     /** The leader waits several seconds for the stores that do not respond. */
     private static final Duration MIN_RECOVERY_ATTEMPT = Duration.ofSeconds(15);
@@ -249,7 +251,7 @@ public final class PlacementClient {
     }
 
     /** Like the other overload, but gives each attempt at least {@code minAttempt}. */
-    private <R> CompletableFuture<R> callWithRetry(
+    <R> CompletableFuture<R> callWithRetry(
             Deadline deadline,
             Duration minAttempt,
             Function<Deadline, CompletableFuture<R>> attempt) {

@@ -5,6 +5,7 @@ import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
+import io.flaredb.client.internal.operation.ArgumentValidator;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.recipe.AsyncDistributedLock;
@@ -32,25 +33,13 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
-final class AsyncRecipeClient implements AsyncRecipes {
-    private final RecipeResources shared;
-    private final AsyncWatches watches;
-    private final OperationRunner runner;
-    private final Duration requestTimeout;
-    private final Executor completionExecutor;
-
-    AsyncRecipeClient(
-            RecipeResources shared,
-            AsyncWatches watches,
-            OperationRunner runner,
-            Duration requestTimeout,
-            Executor completionExecutor) {
-        this.shared = shared;
-        this.watches = watches;
-        this.runner = runner;
-        this.requestTimeout = requestTimeout;
-        this.completionExecutor = completionExecutor;
-    }
+record AsyncRecipeClient(
+        RecipeResources shared,
+        AsyncWatches watches,
+        OperationRunner runner,
+        Duration requestTimeout,
+        Executor completionExecutor)
+        implements AsyncRecipes {
 
     @Override
     public AsyncDistributedLock lock(Bytes name, Duration ttl) {
@@ -97,10 +86,11 @@ final class AsyncRecipeClient implements AsyncRecipes {
 
             @Override
             public CompletableFuture<Optional<ElectedLeader>> leader() {
-                return deliver(
-                        runner.start("cas_get", deadline -> shared.locks.cas.read(name, deadline)),
-                        ElectionObserver::toLeader,
-                        unused -> {});
+                var holder =
+                        runner.start("cas_get", deadline -> shared.locks.cas.read(name, deadline));
+                return ApplicationCode.continuation()
+                        .completeOn(
+                                completionExecutor, holder.thenApply(ElectionObserver::toLeader));
             }
 
             @Override
@@ -158,7 +148,14 @@ final class AsyncRecipeClient implements AsyncRecipes {
         if (problem != null) {
             return CompletableFuture.failedFuture(new InvalidRequestException(problem));
         }
-        LockRequest request = new LockRequest(shared.locks, keys, ttl, published, timeoutNanos);
+        LockRequest request =
+                new LockRequest(
+                        shared.locks,
+                        keys,
+                        ttl,
+                        published,
+                        timeoutNanos,
+                        LockRequest.OnOutage.REJOIN);
         CompletableFuture<T> result =
                 deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
         result.whenComplete((value, error) -> request.cancel());
@@ -188,10 +185,7 @@ final class AsyncRecipeClient implements AsyncRecipes {
     }
 
     private static void checkTtl(Duration ttl) {
-        String problem = ExpiryLimits.leaseTtlProblem(ExpiryMapper.toMillis(ttl));
-        if (problem != null) {
-            throw new InvalidRequestException(problem);
-        }
+        ArgumentValidator.rejectIfInvalid(ExpiryLimits.leaseTtlProblem(ExpiryMapper.toMillis(ttl)));
     }
 
     /** Saturates, so that a very long timeout means no timeout. */

@@ -27,6 +27,7 @@ import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.AcquireLockRequest;
 import io.flaredb.proto.kv.AcquireLockResponse;
@@ -34,7 +35,6 @@ import io.flaredb.proto.kv.LockHandle;
 import io.flaredb.proto.kv.RegionContext;
 import io.grpc.Context;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -157,15 +157,23 @@ public final class DelegatedLocks {
 
         LockManager manager =
                 managers.computeIfAbsent(user, absent -> newManager(user, viewMemory));
-        var request = new LockRequest(manager, keys, Duration.ofMillis(ttlMs), value, timeoutNanos);
-        request.failOnOutage(); // another node may still reach the cluster
+        // Another node may still reach the cluster.
+        var request =
+                new LockRequest(
+                        manager,
+                        keys,
+                        Duration.ofMillis(ttlMs),
+                        value,
+                        timeoutNanos,
+                        LockRequest.OnOutage.FAIL);
         CompletableFuture<Optional<LockHold>> acquired = request.start();
         cancellation.thenRun(Context.ROOT.wrap(request::cancel));
         return acquired.thenApplyAsync(
                 held -> {
                     try {
                         if (cancellation.isDone()) {
-                            throw new UnavailableException("the call has ended");
+                            throw new UnavailableException(
+                                    "the caller stopped waiting for lock " + keys.name());
                         }
                         permissionCheck.accept(keys.name());
                     } catch (RuntimeException e) {
@@ -222,9 +230,7 @@ public final class DelegatedLocks {
 
     /** Fails all waiting requests, and waits up to a second until they have left their queues. */
     public void close() {
-        List<CompletableFuture<Void>> ended = new ArrayList<>();
-        managers.values().forEach(manager -> ended.add(manager.endContenders()));
-        CompletableFuture.allOf(ended.toArray(CompletableFuture<?>[]::new))
+        Futures.forEach(managers.values(), LockManager::endContenders)
                 .completeOnTimeout(null, LockManager.CLOSE_NANOS, TimeUnit.NANOSECONDS)
                 .join();
         retry.close();

@@ -14,6 +14,7 @@ import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.keepalive.NonBlockingCallback;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.retry.Backoff;
+import io.flaredb.client.internal.retry.OutageBackoff;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
@@ -27,7 +28,6 @@ import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -41,9 +41,6 @@ final class KeyRegistration implements Registration, WatchListener {
     private static final System.Logger LOG = System.getLogger(KeyRegistration.class.getName());
 
     private static final long MIN_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
-
-    /** Well below the shortest grace period of a lease. */
-    private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /**
      * The parts of the client that registrations use.
@@ -224,7 +221,7 @@ final class KeyRegistration implements Registration, WatchListener {
         }
         boolean isFirstFailure = backoff == null;
         if (backoff == null) {
-            backoff = new Backoff(MIN_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
+            backoff = new Backoff(MIN_BACKOFF_NANOS, OutageBackoff.MAX_NANOS);
         }
         loop.after(
                 backoff.nextDelayNanos(),
@@ -297,12 +294,6 @@ final class KeyRegistration implements Registration, WatchListener {
 
     @Override
     public void close() {
-        try {
-            Futures.await(stop());
-        } catch (InterruptedException e) { // the revocation continues in the background
-            Thread.currentThread().interrupt();
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
-        }
+        Futures.awaitUnlessInterrupted(stop());
     }
 }

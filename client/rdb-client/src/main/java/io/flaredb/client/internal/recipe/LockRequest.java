@@ -51,6 +51,74 @@ final class LockRequest implements LockManager.Contender {
     /** The timeout of a request that waits without a limit. */
     static final long NO_TIMEOUT = Long.MAX_VALUE;
 
+    /**
+     * The operation that is in flight. Each one returns to {@code IDLE}, from which {@link
+     * #advance} continues.
+     */
+    private enum State {
+        /** Nothing is in flight. The request waits for its turn or for a retry. */
+        IDLE,
+        BORROWING_LEASE,
+        /** Reads the queue or writes the first key. The lease has no other key. */
+        JOINING,
+        /** Takes a free lock as its first waiter. */
+        CLAIMING,
+        /** Reads whether the waiter key still exists, or whether the lock was handed over. */
+        VERIFYING,
+        /** Deletes the waiter key. */
+        LEAVING,
+        /** The result is complete. Late responses are ignored. */
+        FINISHED
+    }
+
+    /**
+     * How long the request continues. Even an expired request makes one attempt, which ends when it
+     * finds the lock taken or fails.
+     */
+    private enum Wait {
+        FIRST_ATTEMPT,
+        /** The timeout has passed during the first attempt. */
+        ONLY_ATTEMPT,
+        UNTIL_TIMEOUT,
+        TIMED_OUT,
+        CANCELLED;
+
+        Wait afterAttempt() {
+            return switch (this) {
+                case FIRST_ATTEMPT -> UNTIL_TIMEOUT;
+                case ONLY_ATTEMPT -> TIMED_OUT;
+                case UNTIL_TIMEOUT, TIMED_OUT, CANCELLED -> this;
+            };
+        }
+
+        Wait afterTimeout() {
+            return switch (this) {
+                case FIRST_ATTEMPT -> ONLY_ATTEMPT;
+                case UNTIL_TIMEOUT -> TIMED_OUT;
+                case ONLY_ATTEMPT, TIMED_OUT, CANCELLED -> this;
+            };
+        }
+
+        boolean isOver() {
+            return this == TIMED_OUT || this == CANCELLED;
+        }
+    }
+
+    /** How far a waiter can rely on the {@link LockQueue}. */
+    private enum View {
+        CURRENT,
+        /** It has not changed since a write that relied on it had a conflict. */
+        STALE,
+        /** The waiter key may have been removed, by a handoff or otherwise. */
+        MAY_HAVE_LOST_KEY
+    }
+
+    /** What a request does after a failure has cost it its place in the queue. */
+    enum OnOutage {
+        REJOIN,
+        FAIL
+    }
+
     private final LockManager manager;
     private final LockKeys keys;
     private final Duration ttl;
@@ -59,6 +127,7 @@ final class LockRequest implements LockManager.Contender {
     private final @Nullable Bytes published;
 
     private final long timeoutNanos;
+    private final OnOutage onOutage;
     private final CompletableFuture<Optional<LockHold>> result = new CompletableFuture<>();
     private final Backoff backoff =
             new Backoff(TimeUnit.MILLISECONDS.toNanos(20), TimeUnit.SECONDS.toNanos(1));
@@ -69,25 +138,12 @@ final class LockRequest implements LockManager.Contender {
     private long waiterVersion;
     private Delay timeout = Delay.none();
     private Delay retry = Delay.none();
-    private boolean inFlight;
-    private boolean timedOut;
-    private boolean cancelled;
-    private boolean failsOnOutage;
-
-    /** Whether the lease has no key, except for that of a write in flight. */
-    private boolean isJoining;
+    private State state = State.IDLE;
+    private Wait wait;
+    private View view = View.CURRENT;
 
     /** The time spent on successful operations since the last failure, while joining the queue. */
     private long joiningNanos;
-
-    /** Whether the request has found the lock taken or has failed once, so that it may time out. */
-    private boolean attempted;
-
-    /** Whether the waiter key may have been removed, by a handoff or otherwise. */
-    private boolean mustVerify;
-
-    /** Whether the view has not changed since a write that relied on it had a conflict. */
-    private boolean viewIsStale;
 
     /** The failure that has kept the request from joining the queue, if any. */
     private @Nullable Throwable outage;
@@ -97,18 +153,15 @@ final class LockRequest implements LockManager.Contender {
             LockKeys keys,
             Duration ttl,
             @Nullable Bytes published,
-            long timeoutNanos) {
+            long timeoutNanos,
+            OnOutage onOutage) {
         this.manager = manager;
         this.keys = keys;
         this.ttl = ttl;
         this.published = published;
         this.timeoutNanos = timeoutNanos;
-        this.timedOut = timeoutNanos <= 0;
-    }
-
-    /** Makes the request fail instead of joining the queue again. Call it before {@link #start}. */
-    void failOnOutage() {
-        failsOnOutage = true;
+        this.onOutage = onOutage;
+        this.wait = timeoutNanos > 0 ? Wait.FIRST_ATTEMPT : Wait.ONLY_ATTEMPT;
     }
 
     /** Starts the request. The future completes on the loop. May be called on any thread. */
@@ -118,14 +171,8 @@ final class LockRequest implements LockManager.Contender {
                 onClientClosed();
                 return;
             }
-            if (!timedOut && timeoutNanos != NO_TIMEOUT) {
-                timeout =
-                        manager.loop.after(
-                                timeoutNanos,
-                                () -> {
-                                    timedOut = true;
-                                    advance();
-                                });
+            if (timeoutNanos > 0 && timeoutNanos != NO_TIMEOUT) {
+                timeout = manager.loop.after(timeoutNanos, () -> continueWith(wait.afterTimeout()));
             }
             advance();
         });
@@ -134,22 +181,26 @@ final class LockRequest implements LockManager.Contender {
 
     /** Leaves the queue. The request may still acquire the lock. May be called on any thread. */
     void cancel() {
-        manager.loop.execute(() -> {
-            cancelled = true;
-            advance();
-        });
+        manager.loop.execute(() -> continueWith(Wait.CANCELLED));
+    }
+
+    private void continueWith(Wait next) {
+        wait = next;
+        advance();
     }
 
     /** Starts the next operation, if the request needs one. */
     private void advance() {
-        if (inFlight || result.isDone()) {
+        if (state != State.IDLE) {
             return;
         }
         if (lease != null && !lease.isValid()) {
             discardLease();
-            outage = new UnavailableException("the lease of the waiter has ended");
+            outage =
+                    new UnavailableException(
+                            "its lease was lost while it waited; try again, or use a longer TTL");
         }
-        if (cancelled || (timedOut && attempted) || (failsOnOutage && outage != null)) {
+        if (wait.isOver() || (onOutage == OnOutage.FAIL && outage != null)) {
             withdraw();
         } else if (retry.isPending()) {
             return;
@@ -163,23 +214,24 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void borrowLease() {
-        inFlight = true;
+        state = State.BORROWING_LEASE;
         manager.loop.when(
-                manager.leases.borrow(ttl, keys.range()),
-                borrowed -> {
-                    inFlight = false;
-                    lease = borrowed;
-                    borrowed.onLost(() -> manager.loop.execute(this::advance));
-                    if (result.isDone()) {
-                        discardLease();
-                    }
-                    advance();
-                },
-                this::operationFailed);
+                manager.leases.borrow(ttl, keys.range()), this::onLease, this::operationFailed);
+    }
+
+    private void onLease(PooledLease borrowed) {
+        if (state == State.FINISHED) {
+            manager.leases.discard(borrowed);
+            return;
+        }
+        state = State.IDLE;
+        lease = borrowed;
+        borrowed.onLost(() -> manager.loop.execute(this::advance));
+        advance();
     }
 
     private void join() {
-        isJoining = true;
+
         LockQueue queue = manager.queue(keys);
         LockKeys.Waiter last = queue != null && queue.showsFront() ? queue.lastWaiter() : null;
         if (last != null && timeoutNanos >= MIN_NANOS_TO_TRUST_VIEW) {
@@ -188,6 +240,7 @@ final class LockRequest implements LockManager.Contender {
         }
 
         send(
+                State.JOINING,
                 manager.cas.scan(keys.range(), LAST_KEY),
                 entries -> {
                     Bytes key = entries.isEmpty() ? null : entries.get(0).key();
@@ -196,7 +249,7 @@ final class LockRequest implements LockManager.Contender {
                         enqueueAfter(waiter.ticket());
                     } else if (Objects.equals(key, keys.name())) {
                         enqueueAfter(0);
-                    } else if (!cancelled) {
+                    } else if (wait != Wait.CANCELLED) {
                         createHolderKey();
                     }
                 });
@@ -204,10 +257,11 @@ final class LockRequest implements LockManager.Contender {
 
     private void createHolderKey() {
         send(
+                State.JOINING,
                 manager.cas.put(keys.name(), 0, newValue(), attachment()),
                 outcome -> {
                     if (outcome instanceof CasResult.Swapped created) {
-                        isJoining = false;
+
                         acquired(created.version());
                     } else {
                         enqueueAfter(0);
@@ -216,22 +270,22 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void enqueueAfter(long ticket) {
-        attempted = true;
+        wait = wait.afterAttempt();
         outage = null;
-        if (cancelled || timedOut) {
+        if (wait.isOver()) {
             return;
         }
         Bytes key = manager.openQueue(keys).addWaiter(this, ticket, lease().id());
         // The events for the key can arrive before the response.
         waiterKey = key;
         waiterValue = newValue();
-        mustVerify = false;
-        viewIsStale = false;
+        view = View.CURRENT;
         send(
+                State.JOINING,
                 manager.cas.put(key, waiterValue, attachment()),
                 version -> {
                     waiterVersion = version;
-                    isJoining = false;
+
                     joiningNanos = 0;
                 });
     }
@@ -241,9 +295,9 @@ final class LockRequest implements LockManager.Contender {
         VersionedValue holder = queue.holder();
         if (holder != null && published == null && holder.value().equals(waiterValue)) {
             acquired(holder.version());
-        } else if (mustVerify) {
+        } else if (view == View.MAY_HAVE_LOST_KEY) {
             verify(key);
-        } else if (holder == null && queue.showsFront() && !viewIsStale) {
+        } else if (holder == null && queue.showsFront() && view == View.CURRENT) {
             Map.Entry<Bytes, VersionedValue> first = queue.firstWaiter(null);
             if (first != null && first.getKey().equals(key)) {
                 takeFreeLock(key, first.getValue().version());
@@ -252,8 +306,9 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void takeFreeLock(Bytes key, long version) {
-        viewIsStale = true; // unless it changes, or the batch succeeds
+        view = View.STALE; // unless it changes, or the batch succeeds
         send(
+                State.CLAIMING,
                 manager.cas.batch(
                         List.of(
                                 CasOperation.swap(keys.name(), 0, waiterValue, attachment()),
@@ -266,8 +321,9 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void verify(Bytes key) {
-        mustVerify = false;
+        view = View.CURRENT;
         send(
+                State.VERIFYING,
                 manager.cas.get(key),
                 entry -> {
                     if (entry.isEmpty()) {
@@ -279,6 +335,7 @@ final class LockRequest implements LockManager.Contender {
     /** Reads the holder's key after the waiter key has been removed. */
     private void checkForHandoff() {
         send(
+                State.VERIFYING,
                 manager.cas.get(keys.name()),
                 holder -> {
                     if (holder.flatMap(VersionedValue::lease).equals(Optional.of(lease().id()))) {
@@ -292,6 +349,7 @@ final class LockRequest implements LockManager.Contender {
     private void withdraw() {
         if (waiterKey != null) {
             send(
+                    State.LEAVING,
                     manager.cas.delete(waiterKey, waiterVersion),
                     outcome -> {
                         if (outcome instanceof CasResult.Swapped) {
@@ -306,7 +364,7 @@ final class LockRequest implements LockManager.Contender {
             manager.leases.giveBack(lease);
             lease = null;
         }
-        if (outage != null && !cancelled) {
+        if (outage != null && wait != Wait.CANCELLED) {
             fail(
                     new UnavailableException(
                             "cannot acquire lock " + keys.name() + ": " + outage.getMessage(),
@@ -329,15 +387,16 @@ final class LockRequest implements LockManager.Contender {
         result.complete(Optional.of(hold));
     }
 
-    private <T> void send(CompletableFuture<T> operation, Consumer<T> onResponse) {
+    private <T> void send(State during, CompletableFuture<T> operation, Consumer<T> onResponse) {
         long startNanos = System.nanoTime();
-        inFlight = true;
+        state = during;
         manager.loop.when(
                 operation,
                 response -> {
-                    inFlight = false;
-                    joiningNanos += isJoining ? System.nanoTime() - startNanos : 0;
-                    if (!result.isDone()) {
+                    if (state != State.FINISHED) {
+                        state = State.IDLE;
+                        joiningNanos +=
+                                during == State.JOINING ? System.nanoTime() - startNanos : 0;
                         onResponse.accept(response);
                         advance();
                     }
@@ -346,22 +405,23 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void operationFailed(Throwable error) {
-        inFlight = false;
-        if (result.isDone()) {
+        State failed = state;
+        if (failed == State.FINISHED) {
             return;
         }
+        state = State.IDLE;
         boolean leaseEnded = error instanceof LeaseEndedException;
         if (!leaseEnded && !LeasePool.isTransient(error)) {
             fail(error);
             return;
         }
-        if (isJoining && error instanceof UnavailableException) { // it had no effect
+        if (failed == State.JOINING && error instanceof UnavailableException) { // it had no effect
             unsubscribe();
         } else {
             discardLease();
         }
         if (!leaseEnded) { // an idle lease may have been revoked, which says nothing about the lock
-            attempted = true;
+            wait = wait.afterAttempt();
             outage = error;
         }
         // Slow responses mean overload, in which contenders that all start again would all fail
@@ -385,24 +445,26 @@ final class LockRequest implements LockManager.Contender {
 
     @Override
     public void onChange(RangeMirror.Change change) {
-        viewIsStale = false;
-        mustVerify |= change.after() == null && Objects.equals(change.key(), waiterKey);
-        advance();
+        onViewChanged(change.after() == null && Objects.equals(change.key(), waiterKey));
     }
 
     @Override
     public void onLoaded() {
         LockQueue queue = manager.queue(keys);
-        viewIsStale = false;
-        mustVerify |= waiterKey != null && queue != null && !queue.contains(waiterKey);
+        onViewChanged(waiterKey != null && queue != null && !queue.contains(waiterKey));
+    }
+
+    private void onViewChanged(boolean mayHaveLostKey) {
+        if (view != View.MAY_HAVE_LOST_KEY) {
+            view = mayHaveLostKey ? View.MAY_HAVE_LOST_KEY : View.CURRENT;
+        }
         advance();
     }
 
     /** Reports the lease to which a read has found the holder's key attached. */
     void onHolderRead(LeaseId holder) {
         if (lease != null && lease.id().equals(holder)) {
-            mustVerify = true;
-            advance();
+            onViewChanged(/* mayHaveLostKey= */ true);
         }
     }
 
@@ -423,6 +485,7 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void finish() {
+        state = State.FINISHED;
         timeout.cancel();
         retry.cancel();
         unsubscribe();

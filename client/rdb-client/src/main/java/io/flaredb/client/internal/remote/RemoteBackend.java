@@ -2,6 +2,7 @@ package io.flaredb.client.internal.remote;
 
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.RegionInfo;
@@ -38,7 +39,8 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class RemoteBackend implements Backend {
     private static final int OVERLOAD_FACTOR = 4;
-    private static final Duration MAX_OVERLOAD_TIMEOUT = Duration.ofSeconds(20);
+    private static final Duration MAX_OVERLOAD_TIMEOUT =
+            FlareDbOptions.defaults().timeout().multipliedBy(OVERLOAD_FACTOR);
 
     private final ClientThreads threads;
     private final ChannelPool channels;

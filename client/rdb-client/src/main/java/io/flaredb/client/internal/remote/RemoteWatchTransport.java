@@ -4,6 +4,7 @@ import com.google.common.collect.HashMultimap;
 import com.google.common.collect.Multimaps;
 import com.google.common.collect.SetMultimap;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
@@ -32,8 +33,9 @@ import org.jspecify.annotations.Nullable;
 
 /** Opens {@code WatchRegion} streams over gRPC, and detects streams that have died. Thread-safe. */
 final class RemoteWatchTransport implements WatchTransport {
-    /** A store sends a response about every 2 s, so a stream that misses three is dead. */
-    private static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(6);
+
+    /** A stream that misses three progress responses is dead. */
+    private static final long MAX_SILENCE_NANOS = 3 * ProtocolTimeouts.WATCH_PROGRESS.toNanos();
 
     /**
      * Further streams to a store ask for infrequent progress. A node forwards thousands of watches,
@@ -247,7 +249,9 @@ final class RemoteWatchTransport implements WatchTransport {
             }
             // Another stream may have had its last response a little later than this one.
             boolean isStoreSilent =
-                    !channels.hasReceivedWithin(route.address(), MAX_SILENCE_NANOS * 2 / 3);
+                    !channels.hasReceivedWithin(
+                            route.address(),
+                            MAX_SILENCE_NANOS - ProtocolTimeouts.WATCH_PROGRESS.toNanos());
             call.cancel(Status.DEADLINE_EXCEEDED);
             if (isStoreSilent) {
                 infrequent

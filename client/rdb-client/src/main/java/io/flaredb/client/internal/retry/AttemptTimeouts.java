@@ -1,12 +1,16 @@
 package io.flaredb.client.internal.retry;
 
 import io.flaredb.net.flow.Deadline;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /** Computes how long the client waits for one attempt before it starts another. */
 public final class AttemptTimeouts {
     /** The shortest per-attempt timeout. */
     public static final long MIN_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+
+    /** The initial timeout for one lookup of a route. */
+    public static final Duration LOOKUP = Duration.ofSeconds(1);
 
     private static final long MAX_INITIAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final int ATTEMPTS_PER_TIMEOUT = 8;

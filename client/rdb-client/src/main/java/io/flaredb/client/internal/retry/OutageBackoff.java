@@ -11,10 +11,10 @@ public final class OutageBackoff {
     private static final int OUTAGE_DIVISOR = 8;
 
     /** Allows an attempt at each replica within the shortest grace period of a lease. */
-    private static final long MAX_NANOS = TimeUnit.SECONDS.toNanos(1);
+    public static final long MAX_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** Failures that are further apart belong to different outages. */
-    private static final long MAX_GAP_NANOS = TimeUnit.SECONDS.toNanos(5);
+    private static final long MAX_GAP_NANOS = 5 * MAX_NANOS;
 
     private volatile boolean failing;
     private long firstFailureNanos;

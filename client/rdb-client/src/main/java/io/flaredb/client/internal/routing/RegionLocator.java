@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.internal.pd.PlacementClient;
+import io.flaredb.client.internal.retry.AttemptTimeouts;
 import io.flaredb.client.internal.retry.OutageBackoff;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.retry.SingleFlight;
@@ -41,10 +42,8 @@ import org.jspecify.annotations.Nullable;
  * leader in that term.
  */
 public final class RegionLocator {
-    /** The initial timeout for one request to the placement driver. */
-    private static final Duration LOOKUP_TIMEOUT = Duration.ofSeconds(1);
 
-    private static final Duration MAX_LOOKUP_TIMEOUT = Duration.ofSeconds(8);
+    private static final Duration MAX_LOOKUP_TIMEOUT = AttemptTimeouts.LOOKUP.multipliedBy(8);
     private static final long REFRESH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     private final PlacementClient placement;
@@ -75,7 +74,7 @@ public final class RegionLocator {
     /**
      * Twice the duration of recent lookups. With a fixed timeout, none would succeed at a slow PD.
      */
-    private volatile Duration lookupTimeout = LOOKUP_TIMEOUT;
+    private volatile Duration lookupTimeout = AttemptTimeouts.LOOKUP;
 
     private final OutageBackoff refreshBackoff = new OutageBackoff();
     private volatile long refreshDelayNanos;
@@ -170,7 +169,7 @@ public final class RegionLocator {
     }
 
     private CompletableFuture<Route> lookUp(Bytes key, Deadline deadline) {
-        if (deadline.timeoutNanos() < LOOKUP_TIMEOUT.toNanos()) {
+        if (deadline.timeoutNanos() < AttemptTimeouts.LOOKUP.toNanos()) {
             // Other operations share the lookup, so a short timeout must end only this one's wait.
             lookups.join(() -> requestRoute(key, Deadline.after(lookupTimeout)));
         }
@@ -239,7 +238,7 @@ public final class RegionLocator {
                 Duration.ofNanos(
                         Longs.constrainToRange(
                                 Math.max(2 * (now - startNanos), lookupTimeout.toNanos() / 2),
-                                LOOKUP_TIMEOUT.toNanos(),
+                                AttemptTimeouts.LOOKUP.toNanos(),
                                 MAX_LOOKUP_TIMEOUT.toNanos()));
         if (error == null) {
             refreshBackoff.onSuccess();

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.spi;
 
+import com.google.common.base.Enums;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -17,10 +18,7 @@ import io.flaredb.proto.pd.LatencyPercentiles;
 import io.flaredb.proto.pd.PdMemberStatus;
 import io.flaredb.proto.pd.ProcessStats;
 import io.flaredb.proto.pd.RangeTraffic;
-import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.proto.pd.StoreLifecycle;
-import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.proto.pd.TrafficRates;
@@ -42,7 +40,7 @@ public final class ClusterInfoMapper {
         return new StoreInfo(
                 status.getStore().getId(),
                 status.getStore().getAddress(),
-                state(status.getState()),
+                toApi(status.getState(), "STORE_STATE_", StoreInfo.State.class),
                 heartbeatMs == 0
                         ? Optional.empty()
                         : Optional.of(Instant.ofEpochMilli(heartbeatMs)),
@@ -50,31 +48,13 @@ public final class ClusterInfoMapper {
                         ? Optional.of(stats(status.getStats(), status.getRates()))
                         : Optional.empty(),
                 unlessZero(status.getReplacedBy()),
-                lifecycle(status.getLifecycle()),
+                toApi(status.getLifecycle(), "STORE_LIFECYCLE_", StoreInfo.Lifecycle.class),
                 Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
                 version(status.getVersion()));
     }
 
     private static ServerVersion version(NodeVersion version) {
         return new ServerVersion(version.getSoftware(), version.getMaxClusterVersion());
-    }
-
-    private static StoreInfo.Lifecycle lifecycle(StoreLifecycle lifecycle) {
-        return switch (lifecycle) {
-            case STORE_LIFECYCLE_ACTIVE -> StoreInfo.Lifecycle.ACTIVE;
-            case STORE_LIFECYCLE_DECOMMISSIONING -> StoreInfo.Lifecycle.DECOMMISSIONING;
-            case STORE_LIFECYCLE_DECOMMISSIONED -> StoreInfo.Lifecycle.DECOMMISSIONED;
-            case UNRECOGNIZED -> StoreInfo.Lifecycle.UNKNOWN;
-        };
-    }
-
-    private static StoreInfo.State state(StoreState state) {
-        return switch (state) {
-            case STORE_STATE_UP -> StoreInfo.State.UP;
-            case STORE_STATE_DISCONNECTED -> StoreInfo.State.DISCONNECTED;
-            case STORE_STATE_DOWN -> StoreInfo.State.DOWN;
-            case STORE_STATE_UNSPECIFIED, UNRECOGNIZED -> StoreInfo.State.UNKNOWN;
-        };
     }
 
     private static StoreInfo.Stats stats(StoreStats stats, TrafficRates rates) {
@@ -115,18 +95,18 @@ public final class ClusterInfoMapper {
                 route.getApproximateSizeBytes(),
                 route.getApproximateKeys(),
                 route.getAppliedIndex(),
-                health(route.getHealth()),
+                toApi(route.getHealth(), "REGION_HEALTH_", RegionInfo.Health.class),
                 route.getProblem(),
                 rates(route.getRates()));
     }
 
-    private static RegionInfo.Health health(RegionHealth health) {
-        return switch (health) {
-            case REGION_HEALTH_HEALTHY -> RegionInfo.Health.HEALTHY;
-            case REGION_HEALTH_UNDER_REPLICATED -> RegionInfo.Health.UNDER_REPLICATED;
-            case REGION_HEALTH_UNAVAILABLE -> RegionInfo.Health.UNAVAILABLE;
-            case REGION_HEALTH_UNSPECIFIED, UNRECOGNIZED -> RegionInfo.Health.UNKNOWN;
-        };
+    /**
+     * Returns the constant of the API whose name follows the prefix in a protobuf constant, or
+     * {@code UNKNOWN} for one that is unspecified or comes from a newer server.
+     */
+    static <E extends Enum<E>> E toApi(Enum<?> constant, String prefix, Class<E> type) {
+        return Enums.getIfPresent(type, constant.name().replace(prefix, ""))
+                .or(Enum.valueOf(type, "UNKNOWN"));
     }
 
     static OptionalLong unlessZero(long value) {
@@ -148,19 +128,12 @@ public final class ClusterInfoMapper {
     }
 
     public static PdMemberInfo member(PdMemberStatus status) {
-        PdMemberInfo.State state =
-                switch (status.getState()) {
-                    case PD_MEMBER_STATE_UP -> PdMemberInfo.State.UP;
-                    case PD_MEMBER_STATE_JOINING -> PdMemberInfo.State.JOINING;
-                    case PD_MEMBER_STATE_UNREACHABLE -> PdMemberInfo.State.UNREACHABLE;
-                    case PD_MEMBER_STATE_WIPED -> PdMemberInfo.State.WIPED;
-                    case PD_MEMBER_STATE_UNSPECIFIED, UNRECOGNIZED -> PdMemberInfo.State.UNKNOWN;
-                };
+
         return new PdMemberInfo(
                 status.getMember().getId(),
                 status.getMember().getAddress(),
                 status.getLeader(),
-                state,
+                toApi(status.getState(), "PD_MEMBER_STATE_", PdMemberInfo.State.class),
                 status.getProblem(),
                 status.hasVersion() ? Optional.of(version(status.getVersion())) : Optional.empty());
     }

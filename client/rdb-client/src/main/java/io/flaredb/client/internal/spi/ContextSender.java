@@ -4,17 +4,29 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.TransactionPriority;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Adds fields to the context of every request that it sends, such as the user for whom a node
  * forwards it.
+ *
+ * @param mapper changes the region of each attempt, or throws to abandon the request
  */
-public record ContextSender(Supplier<RegionContext> fields, KvSender sender) implements KvSender {
+public record ContextSender(KvSender sender, UnaryOperator<RegionRef> mapper) implements KvSender {
+    public ContextSender(Supplier<RegionContext> fields, KvSender sender) {
+        this(sender, region -> region.withFields(fields.get()));
+    }
+
+    public static KvSender withPriority(KvSender sender, Supplier<TransactionPriority> priority) {
+        return new ContextSender(
+                () -> RegionContext.newBuilder().setPriority(priority.get()).build(), sender);
+    }
 
     @Override
     public boolean hasCallerId() {
@@ -23,7 +35,7 @@ public record ContextSender(Supplier<RegionContext> fields, KvSender sender) imp
 
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
-        return sender.locate(key, deadline).thenApply(this::withFields);
+        return sender.locate(key, deadline).thenApply(mapper);
     }
 
     @Override
@@ -34,7 +46,7 @@ public record ContextSender(Supplier<RegionContext> fields, KvSender sender) imp
             BiFunction<RegionRef, R, T> result,
             Deadline deadline) {
         return sender.read(
-                method, key, region -> request.apply(withFields(region)), result, deadline);
+                method, key, region -> request.apply(mapper.apply(region)), result, deadline);
     }
 
     @Override
@@ -44,13 +56,9 @@ public record ContextSender(Supplier<RegionContext> fields, KvSender sender) imp
                 new KvWrite<Q, R, T>(
                         write.method(),
                         write.keys(),
-                        (region, id) -> write.request().apply(withFields(region), id),
+                        (region, id) -> write.request().apply(mapper.apply(region), id),
                         write.result(),
                         write.outcome()),
                 deadline);
-    }
-
-    private RegionRef withFields(RegionRef region) {
-        return region.withFields(fields.get());
     }
 }

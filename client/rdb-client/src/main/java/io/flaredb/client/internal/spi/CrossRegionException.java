@@ -32,4 +32,12 @@ public final class CrossRegionException extends RuntimeException {
             throw new CrossRegionException(region);
         }
     }
+
+    /** Returns the region, or throws unless it has exactly this range. */
+    public static RegionRef requireRange(RegionRef region, KeyRange range) {
+        if (!region.range().equals(range)) {
+            throw new CrossRegionException(region);
+        }
+        return region;
+    }
 }

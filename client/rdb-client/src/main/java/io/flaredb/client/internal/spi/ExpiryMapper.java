@@ -13,6 +13,7 @@ import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.NoExpiry;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Consumer;
 
 /** Converts TTLs and lease IDs between the types of the API and protobuf fields. */
 public final class ExpiryMapper {
@@ -22,13 +23,14 @@ public final class ExpiryMapper {
 
     private ExpiryMapper() {}
 
-    /** Returns whether a request must carry the expiry. An absent field keeps the key's expiry. */
-    public static boolean isChange(Expiry expiry) {
-        return !(expiry instanceof Expiry.Keep);
+    /** Sets the field of a request, unless the key keeps its expiry. An absent field means that. */
+    public static void ifChange(Expiry expiry, Consumer<ExpiryChange> field) {
+        if (!(expiry instanceof Expiry.Keep)) {
+            field.accept(toProto(expiry));
+        }
     }
 
-    /** Converts an expiry for which {@link #isChange} is true. */
-    public static ExpiryChange toProto(Expiry expiry) {
+    private static ExpiryChange toProto(Expiry expiry) {
         ExpiryChange.Builder change = ExpiryChange.newBuilder();
         if (expiry instanceof Expiry.After after) {
             change.setTtlMs(toMillis(after.ttl()));
@@ -83,7 +85,7 @@ public final class ExpiryMapper {
     }
 
     public static LeaseId toLeaseId(ByteString id) {
-        return new LeaseId(Bytes.wrap(id.toByteArray()));
+        return new LeaseId(KvMessageMapper.toBytes(id));
     }
 
     /** Converts the result of a grant that was resolved or has arrived after the deadline. */

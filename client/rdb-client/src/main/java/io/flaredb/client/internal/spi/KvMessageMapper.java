@@ -58,10 +58,7 @@ public final class KvMessageMapper {
         if (operation instanceof CasOperation.Conditional conditional) {
             message.setExpectedVersion(conditional.expectedVersion());
         }
-        Expiry expiry = expiryOf(operation);
-        if (ExpiryMapper.isChange(expiry)) {
-            message.setExpiry(ExpiryMapper.toProto(expiry));
-        }
+        ExpiryMapper.ifChange(expiryOf(operation), message::setExpiry);
         if (operation instanceof CasOperation.Swap swap) {
             message.setSwap(toProto(swap.value()));
         } else if (operation instanceof CasOperation.Put put) {

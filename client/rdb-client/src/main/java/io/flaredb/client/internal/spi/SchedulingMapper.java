@@ -44,14 +44,7 @@ public final class SchedulingMapper {
     private static StepInfo step(ScheduledStep step) {
         return new StepInfo(
                 step.getRegionId(),
-                switch (step.getKind()) {
-                    case STEP_KIND_ADD_REPLICA -> Action.ADD_REPLICA;
-                    case STEP_KIND_MOVE_REPLICA -> Action.MOVE_REPLICA;
-                    case STEP_KIND_REMOVE_REPLICA -> Action.REMOVE_REPLICA;
-                    case STEP_KIND_TRANSFER_LEADER -> Action.TRANSFER_LEADER;
-                    case STEP_KIND_MERGE -> Action.MERGE;
-                    case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> Action.UNKNOWN;
-                },
+                ClusterInfoMapper.toApi(step.getKind(), "STEP_KIND_", Action.class),
                 ClusterInfoMapper.unlessZero(step.getSourceStoreId()),
                 ClusterInfoMapper.unlessZero(step.getTargetStoreId()),
                 Instant.ofEpochMilli(step.getCreatedMs()),

@@ -37,7 +37,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
-import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -96,13 +95,8 @@ public final class BackendClusterClient implements ClusterClient {
                 sender = new ContextSender(() -> user, sender);
             }
             if (method.context(request).hasPriority()) {
-                sender =
-                        new ContextSender(
-                                () ->
-                                        RegionContext.newBuilder()
-                                                .setPriority(method.context(request).getPriority())
-                                                .build(),
-                                sender);
+                var priority = method.context(request).getPriority();
+                sender = ContextSender.withPriority(sender, () -> priority);
             }
             return new ForwardedRequest(sender, deadline, limit).start(method, request);
         });
@@ -136,21 +130,8 @@ public final class BackendClusterClient implements ClusterClient {
     @Override
     public <Q, R> CompletableFuture<R> sendByKey(
             KvMethod<Q, R> method, Q request, Deadline deadline) {
-        return sendByKey(method, request, RegionRef::context, deadline);
-    }
-
-    private <Q, R> CompletableFuture<R> sendByKey(
-            KvMethod<Q, R> method,
-            Q request,
-            Function<RegionRef, RegionContext> context,
-            Deadline deadline) {
-        return detached(() ->
-                ForwardedRequest.sendByKey(
-                        senderFor(method, request, RegionContext.getDefaultInstance()),
-                        method,
-                        request,
-                        context,
-                        deadline));
+        KvSender kv = senderFor(method, request, RegionContext.getDefaultInstance());
+        return detached(() -> ForwardedRequest.sendByKey(kv, method, request, deadline));
     }
 
     @Override
@@ -171,16 +152,11 @@ public final class BackendClusterClient implements ClusterClient {
     @Override
     public <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
-        return sendByKey(
-                method,
-                request,
-                region -> {
-                    if (!region.range().equals(range)) {
-                        throw new CrossRegionException(region);
-                    }
-                    return region.context();
-                },
-                deadline);
+        KvSender kv =
+                new ContextSender(
+                        senderFor(method, request, RegionContext.getDefaultInstance()),
+                        region -> CrossRegionException.requireRange(region, range));
+        return detached(() -> ForwardedRequest.sendByKey(kv, method, request, deadline));
     }
 
     @Override

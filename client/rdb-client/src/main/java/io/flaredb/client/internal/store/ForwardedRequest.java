@@ -15,6 +15,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.operation.BatchReader;
 import io.flaredb.client.internal.operation.BatchWriter;
 import io.flaredb.client.internal.operation.LeaseRequests;
@@ -23,8 +24,6 @@ import io.flaredb.client.internal.operation.RangeDeleter;
 import io.flaredb.client.internal.operation.ScanPager;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -56,7 +55,6 @@ import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
@@ -138,7 +136,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
         } else if (request instanceof ResolveWriteRequest resolve) {
             return resolve(resolve);
         }
-        return sendByKey(kv, method, request, RegionRef::context, deadline);
+        return sendByKey(kv, method, request, deadline);
     }
 
     private static <R> CompletableFuture<R> emptyAfter(
@@ -171,34 +169,15 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
 
     /** Sends a whole request to the region that contains its key. */
     static <Q, R> CompletableFuture<R> sendByKey(
-            KvSender kv,
-            KvMethod<Q, R> method,
-            Q request,
-            Function<RegionRef, RegionContext> context,
-            Deadline deadline) {
-        Bytes key = keyOf(request);
-        if (method.kind() != KvMethod.Kind.WRITE) {
-            return kv.read(
-                    method,
-                    key,
-                    region -> MessageFields.withContext(request, context.apply(region)),
-                    (region, response) -> response,
-                    deadline);
-        }
-        return kv.write(
-                new KvWrite<>(
-                        method,
-                        List.of(key),
-                        (region, id) ->
-                                MessageFields.withRequestId(
-                                        MessageFields.withContext(request, context.apply(region)),
-                                        id),
-                        response -> response,
-                        late -> {
-                            throw new IllegalStateException(
-                                    "only an embedded store converts a late result");
-                        }),
-                deadline);
+            KvSender kv, KvMethod<Q, R> method, Q request, Deadline deadline) {
+        Function<R, WriteOutcome> noOutcome =
+                late -> {
+                    throw new IllegalStateException(
+                            "only an embedded store converts a late result");
+                };
+        return method.kind() == KvMethod.Kind.WRITE
+                ? kv.write(method, List.of(keyOf(request)), request, noOutcome, deadline)
+                : kv.read(method, keyOf(request), request, deadline);
     }
 
     private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {

@@ -85,7 +85,7 @@ record KeyState(Bytes key, @Nullable Read stored, @Nullable Write write) {
         if (later instanceof Expiry.AfterIfCreated after) {
             return isDeleted() ? Expiry.after(after.ttl()) : write.expiry();
         }
-        return ExpiryMapper.isChange(later) ? later : write.expiry();
+        return later instanceof Expiry.Keep ? write.expiry() : later;
     }
 
     private Bytes sum(Optional<VersionedValue> counter, long delta) {
@@ -112,9 +112,7 @@ record KeyState(Bytes key, @Nullable Read stored, @Nullable Write write) {
         }
         var blind = io.flaredb.proto.kv.CasOperation.newBuilder().setKey(toProto(key));
         if (stored == null && write.delta() != null) {
-            if (ExpiryMapper.isChange(write.expiry())) {
-                blind.setExpiry(ExpiryMapper.toProto(write.expiry()));
-            }
+            ExpiryMapper.ifChange(write.expiry(), blind::setExpiry);
             return blind.setIncrement(write.delta()).build();
         }
         if (isDeleted()) {

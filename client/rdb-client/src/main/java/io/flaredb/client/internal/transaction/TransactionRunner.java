@@ -29,103 +29,195 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Runs the body of a transaction and commits it, again after each conflict. Thread-safe. */
-public final class TransactionRunner {
-    private final Backend backend;
-    private final AsyncCasClient cas;
-    private final OperationRunner runner;
-    private final RetryLoop retry;
-    private final ConflictQueue conflicts;
-    private final Executor readExecutor;
-
-    /**
-     * Creates a runner.
-     *
-     * @param readExecutor completes the reads of a body
-     */
-    public TransactionRunner(
-            Backend backend,
-            AsyncCasClient cas,
-            OperationRunner runner,
-            RetryLoop retry,
-            ConflictQueue conflicts,
-            Executor readExecutor) {
-        this.backend = backend;
-        this.cas = cas;
-        this.runner = runner;
-        this.retry = retry;
-        this.conflicts = conflicts;
-        this.readExecutor = readExecutor;
-    }
+/**
+ * Runs the body of a transaction and commits it, again after each conflict. Thread-safe.
+ *
+ * @param readExecutor completes the reads of a body
+ */
+public record TransactionRunner(
+        Backend backend,
+        AsyncCasClient cas,
+        OperationRunner runner,
+        RetryLoop retry,
+        ConflictQueue conflicts,
+        Executor readExecutor) {
 
     /** Starts a transaction. Each run of its body starts on {@code executor}. */
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
-        ConflictQueue.Ticket ticket = conflicts.newTicket();
         RetriedFunction function = runner.newFunction(null);
         return function.cancellable(
                 runner.startWrite(
                         "transaction",
                         key -> true,
-                        deadline -> {
-                            PriorityTracker priority = new PriorityTracker(cas, deadline);
-                            Supplier<CompletableFuture<Committed<T>>> run =
-                                    () ->
-                                            ticket.awaitRun(deadline)
-                                                    .thenCompose(
-                                                            unused -> priority.beginRun(backend))
-                                                    .thenCompose(unused ->
-                                                            runOnce(
-                                                                    body, function, executor,
-                                                                    ticket, priority, deadline));
-                            return retry.runOnCallingThread(deadline, run)
-                                    .whenComplete((result, error) -> {
-                                        function.finish();
-                                        ticket.release();
-                                    });
-                        }));
+                        deadline -> new Execution<T>(body, function, executor, deadline).start()));
     }
 
-    private <T extends @Nullable Object> CompletableFuture<Committed<T>> runOnce(
-            Function<AsyncTransaction, ? extends CompletionStage<T>> body,
-            RetriedFunction function,
-            Executor executor,
-            ConflictQueue.Ticket ticket,
-            PriorityTracker priority,
-            Deadline deadline) {
-        ReadWriteSet state = new ReadWriteSet();
-        AsyncTransaction tx =
-                new OptimisticTransaction(state, priority, deadline, function, readExecutor);
-        try {
-            return CompletableFuture.supplyAsync(
-                            () -> function.call(() -> withDeadline(body.apply(tx), deadline)),
-                            executor)
-                    .thenCompose(stage -> stage)
-                    .thenApply(value -> {
-                        function.beginCommit();
-                        return value;
-                    })
-                    .handle((value, error) ->
-                            error == null
-                                    ? commit(state, value, ticket, priority, deadline)
-                                    : this.<Committed<T>>failIfConsistent(
-                                            state,
-                                            function.toOperationFailure(error),
-                                            1,
-                                            priority,
-                                            deadline))
-                    .thenCompose(result -> result)
-                    .whenComplete((committed, error) -> {
-                        if (error != null && Futures.unwrap(error) instanceof RetryableException) {
-                            function.onConflict();
-                        }
+    /** All runs of one transaction. They are sequential. */
+    private final class Execution<T extends @Nullable Object> {
+        private final Function<AsyncTransaction, ? extends CompletionStage<T>> body;
+        private final RetriedFunction function;
+        private final Executor executor;
+        private final Deadline deadline;
+        private final PriorityTracker priority;
+        private final ConflictQueue.Ticket ticket = conflicts.newTicket();
+
+        Execution(
+                Function<AsyncTransaction, ? extends CompletionStage<T>> body,
+                RetriedFunction function,
+                Executor executor,
+                Deadline deadline) {
+            this.body = body;
+            this.function = function;
+            this.executor = executor;
+            this.deadline = deadline;
+            this.priority = new PriorityTracker(cas, deadline);
+        }
+
+        CompletableFuture<Committed<T>> start() {
+            return retry.runOnCallingThread(deadline, this::runInTurn)
+                    .whenComplete((result, error) -> {
+                        function.finish();
+                        ticket.release();
                     });
-        } catch (RejectedExecutionException e) {
-            throw new UnavailableException(
-                    "the transaction was abandoned: the client's executor rejected its body", e);
+        }
+
+        private CompletableFuture<Committed<T>> runInTurn() {
+            return ticket.awaitRun(deadline)
+                    .thenCompose(turn -> priority.beginRun(backend))
+                    .thenCompose(begun -> runOnce());
+        }
+
+        private CompletableFuture<Committed<T>> runOnce() {
+            ReadWriteSet state = new ReadWriteSet();
+            AsyncTransaction tx =
+                    new OptimisticTransaction(state, priority, deadline, function, readExecutor);
+            try {
+                return CompletableFuture.supplyAsync(
+                                () -> function.call(() -> withDeadline(body.apply(tx), deadline)),
+                                executor)
+                        .thenCompose(stage -> stage)
+                        .thenApply(value -> {
+                            function.beginCommit();
+                            return value;
+                        })
+                        .handle((value, error) ->
+                                error == null
+                                        ? commit(state, value)
+                                        : failIfConsistent(
+                                                state, function.toOperationFailure(error), 1))
+                        .thenCompose(result -> result)
+                        .whenComplete((committed, error) -> {
+                            if (error != null
+                                    && Futures.unwrap(error) instanceof RetryableException) {
+                                function.onConflict();
+                            }
+                        });
+            } catch (RejectedExecutionException e) {
+                throw new UnavailableException(
+                        "the transaction was abandoned: the client's executor rejected its body",
+                        e);
+            }
+        }
+
+        private CompletableFuture<Committed<T>> commit(ReadWriteSet state, T value) {
+            CommitRequest request = state.close(/* withWrites= */ true);
+            if (request.getOperationsCount() + request.getRangesCount() == 0) {
+                return backend.timestamps(1, deadline)
+                        .thenApply(range -> new Committed<>(value, range.first()));
+            }
+            if (!ticket.mayCommit(request)) {
+                throw conflict(request);
+            }
+            return send(request)
+                    .thenCompose(response ->
+                            KvMessageMapper.toOutcome(response)
+                                            instanceof WriteOutcome.Commit commit
+                                    ? CompletableFuture.completedFuture(
+                                            new Committed<>(value, commit.timestamp()))
+                                    : failIfConsistent(state, rejectionOf(response), 0));
+        }
+
+        private static FlareDbException rejectionOf(CommitResponse response) {
+            return response.hasIncrementFailed()
+                    ? KeyState.cannotIncrement(
+                            KvMessageMapper.toBytes(response.getIncrementFailed()))
+                    : ExpiryMapper.cannotAttach();
+        }
+
+        /**
+         * Reports the failure of a run, or a conflict if the run may have seen a state that never
+         * existed.
+         *
+         * @param consistentReads the number of reads that need no validation. One read is
+         *     consistent by itself, but not with what a later commit has found.
+         */
+        private CompletableFuture<Committed<T>> failIfConsistent(
+                ReadWriteSet state, Throwable failure, int consistentReads) {
+            CommitRequest reads = state.close(/* withWrites= */ false);
+            // The validation also ends the reservations.
+            int maxUnvalidated = priority.timestamp() == 0 ? consistentReads : 0;
+            if (failure instanceof UnavailableException
+                    || (reads.getOperationsCount() <= maxUnvalidated
+                            && reads.getRangesCount() == 0)) {
+                return CompletableFuture.failedFuture(failure);
+            }
+            return send(reads)
+                    .handle((response, error) -> {
+                        if (error == null) {
+                            throw new CompletionException(failure);
+                        }
+                        Throwable cause = Futures.unwrap(error);
+                        if (cause instanceof FlareDbException unverified) {
+                            cause = unverified.withCallerStack(); // a copy, because requests can
+                            // share a
+                            // failure
+                            cause.addSuppressed(failure);
+                        }
+                        throw new CompletionException(cause);
+                    });
+        }
+
+        /** Sends a commit. A conflict fails with {@link RetryableException}. */
+        private CompletableFuture<CommitResponse> send(CommitRequest request) {
+            if (deadline.isExpired()) {
+                return CompletableFuture.failedFuture(timedOut(deadline));
+            }
+            var write =
+                    new KvWrite<CommitRequest, CommitResponse, CommitResponse>(
+                            KvMethod.COMMIT,
+                            List.of(KvMessageMapper.anchorOf(request)),
+                            (region, id) ->
+                                    request.toBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setPriority(priority.timestamp())
+                                            .build(),
+                            response -> response,
+                            KvMessageMapper::toOutcome);
+            return backend.kv()
+                    .write(write, deadline)
+                    .handle((response, error) -> {
+                        if (error != null) {
+                            throw new CompletionException(
+                                    failureOf(request, Futures.unwrap(error)));
+                        }
+                        if (response.hasConflict()) {
+                            throw conflict(request);
+                        }
+                        return response;
+                    });
+        }
+
+        private RetryableException conflict(CommitRequest request) {
+            priority.onConflict(request);
+            String message = "the transaction kept conflicting with other writes";
+            // Others may be waiting for its reservations.
+            return priority.timestamp() == 0
+                    ? new RetryableException(message)
+                    : RetryableException.withoutBackoff(message);
         }
     }
 
@@ -145,103 +237,6 @@ public final class TransactionRunner {
         return result;
     }
 
-    private <T extends @Nullable Object> CompletableFuture<Committed<T>> commit(
-            ReadWriteSet state,
-            T value,
-            ConflictQueue.Ticket ticket,
-            PriorityTracker priority,
-            Deadline deadline) {
-        CommitRequest request = state.close(/* withWrites= */ true);
-        if (request.getOperationsCount() + request.getRangesCount() == 0) {
-            return backend.timestamps(1, deadline)
-                    .thenApply(range -> new Committed<>(value, range.first()));
-        }
-        if (!ticket.mayCommit(request)) {
-            throw conflict(request, priority);
-        }
-        return send(request, priority, deadline)
-                .thenCompose(response ->
-                        KvMessageMapper.toOutcome(response) instanceof WriteOutcome.Commit commit
-                                ? CompletableFuture.completedFuture(
-                                        new Committed<>(value, commit.timestamp()))
-                                : failIfConsistent(
-                                        state, rejectionOf(response), 0, priority, deadline));
-    }
-
-    private static FlareDbException rejectionOf(CommitResponse response) {
-        return response.hasIncrementFailed()
-                ? KeyState.cannotIncrement(KvMessageMapper.toBytes(response.getIncrementFailed()))
-                : ExpiryMapper.cannotAttach();
-    }
-
-    /**
-     * Reports the failure of a run, or a conflict if the run may have seen a state that never
-     * existed.
-     *
-     * @param consistentReads the number of reads that need no validation. One read is consistent by
-     *     itself, but not with what a later commit has found.
-     */
-    private <R> CompletableFuture<R> failIfConsistent(
-            ReadWriteSet state,
-            Throwable failure,
-            int consistentReads,
-            PriorityTracker priority,
-            Deadline deadline) {
-        CommitRequest reads = state.close(/* withWrites= */ false);
-        // The validation also ends the reservations.
-        int maxUnvalidated = priority.timestamp() == 0 ? consistentReads : 0;
-        if (failure instanceof UnavailableException
-                || (reads.getOperationsCount() <= maxUnvalidated && reads.getRangesCount() == 0)) {
-            return CompletableFuture.failedFuture(failure);
-        }
-        return send(reads, priority, deadline)
-                .handle((response, error) -> {
-                    if (error == null) {
-                        throw new CompletionException(failure);
-                    }
-                    Throwable cause = Futures.unwrap(error);
-                    if (cause instanceof FlareDbException unverified) {
-                        cause =
-                                unverified
-                                        .withCallerStack(); // a copy, because requests can share a
-                        // failure
-                        cause.addSuppressed(failure);
-                    }
-                    throw new CompletionException(cause);
-                });
-    }
-
-    /** Sends a commit. A conflict fails with {@link RetryableException}. */
-    private CompletableFuture<CommitResponse> send(
-            CommitRequest request, PriorityTracker priority, Deadline deadline) {
-        if (deadline.isExpired()) {
-            return CompletableFuture.failedFuture(timedOut(deadline));
-        }
-        var write =
-                new KvWrite<CommitRequest, CommitResponse, CommitResponse>(
-                        KvMethod.COMMIT,
-                        List.of(KvMessageMapper.anchorOf(request)),
-                        (region, id) ->
-                                request.toBuilder()
-                                        .setContext(region.context())
-                                        .setRequestId(id)
-                                        .setPriority(priority.timestamp())
-                                        .build(),
-                        response -> response,
-                        KvMessageMapper::toOutcome);
-        return backend.kv()
-                .write(write, deadline)
-                .handle((response, error) -> {
-                    if (error != null) {
-                        throw new CompletionException(failureOf(request, Futures.unwrap(error)));
-                    }
-                    if (response.hasConflict()) {
-                        throw conflict(request, priority);
-                    }
-                    return response;
-                });
-    }
-
     /** A request without writes has no effect, whatever its outcome. */
     private static Throwable failureOf(CommitRequest request, Throwable cause) {
         return cause instanceof OutcomeUnknownException
@@ -252,15 +247,6 @@ public final class TransactionRunner {
                                 + Objects.requireNonNullElse(cause.getCause(), cause).getMessage(),
                         cause.getCause())
                 : cause;
-    }
-
-    private static RetryableException conflict(CommitRequest request, PriorityTracker priority) {
-        priority.onConflict(request);
-        String message = "the transaction kept conflicting with other writes";
-        // Others may be waiting for its reservations.
-        return priority.timestamp() == 0
-                ? new RetryableException(message)
-                : RetryableException.withoutBackoff(message);
     }
 
     static UnavailableException timedOut(Deadline deadline) {

@@ -9,7 +9,6 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.tls.PeerTrustMonitor;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
-import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -135,21 +134,8 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
-    /** Creates a pool for a client that has no token. */
-    public ChannelPool(ChannelCredentials credentials) {
-        this(new ClientIdentity(credentials, null));
-    }
-
-    public ChannelPool(ClientIdentity identity) {
-        this(identity, IDLE_TIMEOUT);
-    }
-
-    /** Creates a pool with a custom idle timeout, for tests. */
-    ChannelPool(ClientIdentity identity, Duration idleTimeout) {
-        this(identity, idleTimeout, LOOPS);
-    }
-
-    private ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
+    /** Creates a pool that owns its event loops. */
+    ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
         this.identity = identity;
         this.idleTimeout = idleTimeout;
         this.loops = new MonitoredLoops(loopCount);

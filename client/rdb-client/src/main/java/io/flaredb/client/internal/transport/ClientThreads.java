@@ -73,14 +73,10 @@ public final class ClientThreads implements AutoCloseable {
         return new ClientThreads(new SharingKey(executor, credentials, token), null);
     }
 
-    /** Returns threads that no other client uses. */
-    public static ClientThreads unshared() {
-        return unshared(null);
-    }
-
     /**
-     * Like {@link #unshared()}, but sends ordinary requests on the caller's event loops, unless
-     * they are null.
+     * Returns threads that no other client uses.
+     *
+     * @param requestLoops the caller's event loops for ordinary requests, or null to create some
      */
     public static ClientThreads unshared(@Nullable EventLoopGroup requestLoops) {
         return new ClientThreads(new Object(), requestLoops);

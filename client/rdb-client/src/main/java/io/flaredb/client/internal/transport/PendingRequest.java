@@ -104,7 +104,7 @@ final class PendingRequest<Q, R> {
         return result;
     }
 
-    void onResponse(BatchResponse message, RequestStream.Owner owner) {
+    void onResponse(BatchResponse message, RequestBatcher owner) {
         R response = batching.unwrapResponse(message);
         if (response != null) {
             result.complete(response);

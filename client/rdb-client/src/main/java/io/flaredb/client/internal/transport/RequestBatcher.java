@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * that has not become ready by then is also replaced, because gRPC may have queued it in an idle
  * channel that does not connect.
  */
-public final class RequestBatcher implements RequestStream.Owner {
+public final class RequestBatcher {
     /**
      * Small enough to allow pipelining: the store processes one message while the client builds the
      * next and handles earlier responses. For the same reason, a message contains at most half of
@@ -228,20 +228,27 @@ public final class RequestBatcher implements RequestStream.Owner {
         stream.send(message.build());
     }
 
-    @Override
-    public void ready(RequestStream stream) {
+    /** Reports that a stream can accept requests. */
+    void ready(RequestStream stream) {
         if (stream == current) {
             sendWaiting();
         }
     }
 
-    @Override
-    public Status requestFailed(Status status) {
+    /**
+     * Returns the status to report for a request to which the store has responded with an error.
+     */
+    Status requestFailed(Status status) {
         return checkDenial.apply(status);
     }
 
-    @Override
-    public void closed(
+    /**
+     * Reports that a stream has closed.
+     *
+     * @param unanswered the requests on the stream that have no response
+     * @param maybeSent false if the store rejected the connection and read no request
+     */
+    void closed(
             RequestStream stream,
             Status status,
             List<PendingRequest<?, ?>> unanswered,

@@ -33,7 +33,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     private static final int READY_BYTES = 256 * 1024;
 
     private final EventLoop loop;
-    private final Owner owner;
+    private final RequestBatcher owner;
     private final ClientCall<BatchCommandsRequest, BatchCommandsResponse> call;
 
     /**
@@ -51,28 +51,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     /** Whether response headers have arrived. A store sends them before it reads any request. */
     private volatile boolean accepted;
 
-    /** Receives the stream's events on the event loop. */
-    interface Owner {
-        /** The stream can accept requests. */
-        void ready(RequestStream stream);
-
-        /** The store has responded to one request with an error. Returns the status to report. */
-        Status requestFailed(Status status);
-
-        /**
-         * The stream has closed.
-         *
-         * @param unanswered the requests on the stream that have no response
-         * @param maybeSent false if the store rejected the connection and read no request
-         */
-        void closed(
-                RequestStream stream,
-                Status status,
-                List<PendingRequest<?, ?>> unanswered,
-                boolean maybeSent);
-    }
-
-    private RequestStream(EventLoop loop, Channel channel, Owner owner) {
+    private RequestStream(EventLoop loop, Channel channel, RequestBatcher owner) {
         this.loop = loop;
         this.owner = owner;
         this.call =
@@ -82,7 +61,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     }
 
     /** Opens a stream. Even an immediate failure is reported asynchronously. */
-    static RequestStream open(EventLoop loop, Channel channel, Owner owner) {
+    static RequestStream open(EventLoop loop, Channel channel, RequestBatcher owner) {
         RequestStream stream = new RequestStream(loop, channel, owner);
         stream.call.start(stream, new Metadata());
         stream.call.request(1);

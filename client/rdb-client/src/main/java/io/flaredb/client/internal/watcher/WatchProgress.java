@@ -3,6 +3,7 @@ package io.flaredb.client.internal.watcher;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CorruptionException;
@@ -17,6 +18,7 @@ import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.Consumer;
 
@@ -240,17 +242,8 @@ final class WatchProgress {
     }
 
     private int indexOf(Bytes start) {
-        int low = 0;
-        int high = subranges.size() - 1;
-        while (low < high) {
-            int middle = (low + high) >>> 1;
-            if (subranges.get(middle).range().startInclusive().compareTo(start) < 0) {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
-        }
-        return low;
+        return Collections.binarySearch(
+                Lists.transform(subranges, each -> each.range().startInclusive()), start);
     }
 
     private static List<SubrangeState> replaced(

@@ -76,9 +76,9 @@ class OperationRunnerTest {
                 OperationRunner.direct(ONE_AT_A_TIME, new OperationRunner.Lifecycle(ONE_AT_A_TIME));
 
         assertThat(
-                        runner.<String, Long>start(
-                                deadline -> CompletableFuture.completedFuture("malformed"),
-                                Long::valueOf))
+                        runner.start(deadline ->
+                                CompletableFuture.completedFuture("malformed")
+                                        .thenApply(Long::valueOf)))
                 .isCompletedExceptionally();
     }
 }

@@ -11,6 +11,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.ScriptedDeadlines;
 import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedServer;
@@ -21,7 +22,6 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
-import io.grpc.InsecureChannelCredentials;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -204,7 +204,7 @@ class PdFailoverTest {
         Deadline deadline = Deadline.after(LONG_TIMEOUT.timeout(), expired::get);
 
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+                ChannelPool channels = TestPools.plaintext()) {
             PlacementClient client =
                     new PlacementClient(leader, channels, new RetryLoop(timer), timer);
             client.route(KEY, deadline).join(); // finds the leader

@@ -15,6 +15,7 @@ import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
 import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
@@ -22,7 +23,6 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.pd.RegionRoute;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -203,7 +203,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
     void waitsForSharedRouteLookupOnlyUntilOwnDeadline() {
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry, timer);
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
@@ -224,7 +224,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
     void waitsForSharedClusterIdLookupOnlyUntilOwnDeadline() {
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry, timer);
             placement.hangs = () -> true;
@@ -288,7 +288,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
     void acceptsDifferentClusterIfFirstWasEmpty() {
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry, timer);
             List<RegionRoute> routes = placement.routes;
@@ -309,7 +309,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
     void rejectsDifferentClusterAfterLookupByRegionId() {
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry, timer);
             driver.routeOfRegion(1, Deadline.after(Duration.ofSeconds(30))).join();

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.HostAndPort;
@@ -17,7 +18,6 @@ import io.grpc.ClientCall;
 import io.grpc.ClientInterceptor;
 import io.grpc.Context;
 import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import java.time.Duration;
@@ -39,7 +39,7 @@ class TimestampRecoveryTest extends SingleStoreFixture {
     private static final Duration WAIT = LONG_TIMEOUT.timeout();
 
     private final Timer timer = new Timer("test-timer");
-    private final ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+    private final ChannelPool channels = TestPools.plaintext();
 
     /** Expires when the test says so, and not when the machine is slow. */
     private final AtomicBoolean expired = new AtomicBoolean();

@@ -11,6 +11,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.client.tso.AsyncTso;
 import io.flaredb.client.tso.TimestampRange;
@@ -18,7 +19,6 @@ import io.flaredb.client.tso.Tso;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.List;
@@ -183,7 +183,7 @@ class TimestampStreamTest extends SingleStoreFixture {
                 request ->
                         placementServer.connections.get() == 1 ? null : placement.allocate(request);
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 TimestampStream stream = stream(channels, timer)) {
             var first =
                     stream.next(
@@ -222,7 +222,7 @@ class TimestampStreamTest extends SingleStoreFixture {
     void failsEachCallAtItsOwnDeadline() {
         placement.timestamps = request -> null;
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 TimestampStream stream = stream(channels, timer)) {
             var soon =
                     stream.next(
@@ -258,7 +258,7 @@ class TimestampStreamTest extends SingleStoreFixture {
                     return placement.allocate(request);
                 };
         try (Timer timer = new Timer("test-timer");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 TimestampStream stream = stream(channels, timer)) {
             stream.next(1, Deadline.after(LONG_TIMEOUT.timeout())).join();
             placement.timestamps = request -> null;

@@ -21,6 +21,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGrantResponse;
+import java.lang.reflect.InvocationHandler;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -35,6 +36,9 @@ class KeyRegistrationTest {
             Reflection.newProxy(
                     KvSender.class,
                     (proxy, method, arguments) -> {
+                        if (method.isDefault()) {
+                            return InvocationHandler.invokeDefault(proxy, method, arguments);
+                        }
                         KvMethod<?, ?> write = ((KvWrite<?, ?, ?>) arguments[0]).method();
                         writes.add(write);
                         return write == KvMethod.LEASE_GRANT

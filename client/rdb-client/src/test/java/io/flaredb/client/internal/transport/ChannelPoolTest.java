@@ -9,7 +9,6 @@ import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.flaredb.testlog.PortAllocator;
 import io.grpc.Attributes;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;
 import io.grpc.ServerTransportFilter;
@@ -33,10 +32,7 @@ class ChannelPoolTest {
 
     @Test
     void closesIdleConnectionWhenAnotherIsOpened() {
-        try (ChannelPool channels =
-                new ChannelPool(
-                        new ClientIdentity(InsecureChannelCredentials.create(), null),
-                        Duration.ZERO)) {
+        try (ChannelPool channels = TestPools.plaintext(Duration.ZERO)) {
             ManagedChannel former = channels.channel(FORMER);
             ManagedChannel present = channels.channel(PRESENT);
 
@@ -48,7 +44,7 @@ class ChannelPoolTest {
 
     @Test
     void supportsIpv6AddressesAndHostNames() {
-        try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+        try (ChannelPool channels = TestPools.plaintext()) {
             for (String address : List.of("[::1]:2379", "[fe80::1%lo]:2379", "pd.example:2379")) {
                 assertThat(channels.channel(HostAndPort.parseReachable(address)).authority())
                         .isEqualTo(address);
@@ -58,7 +54,7 @@ class ChannelPoolTest {
 
     @Test
     void keepsRecentlyUsedConnection() {
-        try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+        try (ChannelPool channels = TestPools.plaintext()) {
             ManagedChannel former = channels.channel(FORMER);
             channels.channel(PRESENT);
 
@@ -84,7 +80,7 @@ class ChannelPoolTest {
                         .build()
                         .start();
         try (Timer timer = new Timer("test");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+                ChannelPool channels = TestPools.plaintext()) {
             RelaySelector.install(
                     new RelaySelector.Pools(
                             channels, channels, List.of(channels), new Semaphore(1)),
@@ -117,7 +113,7 @@ class ChannelPoolTest {
     void skipsOnlyBackgroundSearchesWithoutAPermit() {
         CompletableFuture<Boolean> resume = new CompletableFuture<>();
         try (Timer timer = new Timer("test");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+                ChannelPool channels = TestPools.plaintext()) {
             timer.after(0, resume::join); // no search can end
             RelaySelector routes =
                     RelaySelector.install(
@@ -150,7 +146,7 @@ class ChannelPoolTest {
     void routeStaysUndecidedAfterASearchTimesOutUntilARelayFails() throws Exception {
         HostAndPort server = new HostAndPort("127.0.0.2", 1);
         try (Timer timer = new Timer("test");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+                ChannelPool channels = TestPools.plaintext()) {
             RelaySelector routes;
             try (ServerSocket silent = silentServer()) {
                 routes = selectorWithRelay(channels, timer, silent);
@@ -174,7 +170,7 @@ class ChannelPoolTest {
     void routeIsDecidedWhenNoRelayRemains() throws Exception {
         HostAndPort server = new HostAndPort("127.0.0.2", 1);
         try (Timer timer = new Timer("test");
-                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ChannelPool channels = TestPools.plaintext();
                 ServerSocket silent = silentServer()) {
             RelaySelector routes = selectorWithRelay(channels, timer, silent);
             assertThat(routes.search(server).get()).isFalse();

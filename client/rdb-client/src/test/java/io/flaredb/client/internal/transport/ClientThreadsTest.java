@@ -91,7 +91,7 @@ class ClientThreadsTest {
     void closingATimerRunsOnlyItsOwnActions() {
         List<String> ran = new ArrayList<>();
         long dayNanos = TimeUnit.DAYS.toNanos(1);
-        try (var threads = ClientThreads.unshared();
+        try (var threads = ClientThreads.unshared(null);
                 Timer open = threads.newTimer("timer")) {
             Timer closed = threads.newTimer("timer");
             open.after(dayNanos, () -> ran.add("other"));

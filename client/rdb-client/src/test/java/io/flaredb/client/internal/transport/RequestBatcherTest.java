@@ -24,7 +24,6 @@ import io.grpc.ClientCall;
 import io.grpc.ClientInterceptor;
 import io.grpc.ClientInterceptors;
 import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -49,7 +48,7 @@ class RequestBatcherTest {
     private static final long SHORT_NANOS = SingleStoreFixture.SHORT_TIMEOUT.timeout().toNanos();
 
     private final ScriptedStore store = new ScriptedStore();
-    private final ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+    private final ChannelPool channels = TestPools.plaintext();
     private ScriptedServer server;
     private long sequence;
     private RequestBatcher batcher;
