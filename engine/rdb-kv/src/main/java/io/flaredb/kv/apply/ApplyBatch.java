@@ -121,31 +121,27 @@ public final class ApplyBatch implements AutoCloseable {
         return delta().resolve(id, position++, nowMillis);
     }
 
-    /** Expires the sessions that were last active before {@code beforeMillis}. */
-    public void expireSessions(long beforeMillis) {
-        delta().expireIdle(beforeMillis);
-    }
+    /** Executes a command that has no result. */
+public void execute(RaftCommand.Maintenance command) {
+switch (command) {
+case RaftCommand.ExpireSessions(long beforeMillis) -> delta().expireIdle(beforeMillis);
+case RaftCommand.ExpireAllSessions(long nowMillis) -> delta().expireAll(nowMillis);
+case RaftCommand.RaiseVersionBase(long base) -> storage.raiseVersionBase(base);
+case RaftCommand.Tick() -> {}
+case RaftCommand.Expire(var keys) -> keys.forEach(key -> executor.expireIfDue(index, key));
+case RaftCommand.ExpireAttached(var attachments) -> attachments.forEach(each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
+}}
 
-    /** Executes {@link RaftCommand.ExpireAllSessions}. */
-    void expireAllSessions(long nowMillis) {
-        delta().expireAll(nowMillis);
-    }
+    
 
     /** Applies a timestamp. The region time never decreases. */
     void advanceRegionTime(long regionTimeMillis) {
         storage.raise(RegionVariable.REGION_TIME, regionTimeMillis);
     }
 
-    /** Executes {@link RaftCommand.Expire}. */
-    void expire(RaftCommand.Expire command) {
-        command.keys().forEach(key -> executor.expireIfDue(index, key));
-    }
+    
 
-    /** Executes {@link RaftCommand.ExpireAttached}. */
-    void expire(RaftCommand.ExpireAttached command) {
-        command.attachments()
-                .forEach(each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
-    }
+    
 
     /** Executes {@link RaftCommand.MarkWatched}. Changes are collected from the next batch on. */
     void markWatched() {
@@ -197,10 +193,7 @@ public final class ApplyBatch implements AutoCloseable {
         return storage.variable(RegionVariable.WATCHED) != 0;
     }
 
-    /** Executes {@link RaftCommand.RaiseVersionBase}. */
-    void raiseVersionBase(long base) {
-        storage.raiseVersionBase(base);
-    }
+    
 
     /** Writes a CAS key's current value again, if the key exists. The key keeps its expiry. */
     void renewVersion(Bytes key) {
@@ -214,12 +207,7 @@ public final class ApplyBatch implements AutoCloseable {
     void prefetch(List<RaftCommand.ClientCommand> parts) {
         List<Bytes> keys = new ArrayList<>(parts.size());
         for (RaftCommand.ClientCommand part : parts) {
-            if (part
-                    instanceof
-                    RaftCommand.IdempotentWrite(
-                            var unused,
-                            var unused2,
-                            Command.CompareAndSwap swap)) {
+            if (part instanceof RaftCommand.IdempotentWrite write && write.command() instanceof Command.CompareAndSwap swap) {
                 keys.add(swap.key());
             }
         }

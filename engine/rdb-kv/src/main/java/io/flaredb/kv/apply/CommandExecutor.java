@@ -376,9 +376,8 @@ final class CommandExecutor {
                                 write.value());
                 case CasStep.Increment add ->
                         increment(index, add.key(), add.delta(), add.expiry());
-                case CasStep.Delete unused -> delete(index, step.key());
-                case CasStep.Remove unused -> delete(index, step.key());
-                case CasStep.Check unused -> {}
+                case CasStep.Deletion deletion -> delete(index, deletion.key());
+case CasStep.Check unused -> {}
             }
         }
     }

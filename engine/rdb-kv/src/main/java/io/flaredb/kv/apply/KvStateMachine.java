@@ -216,11 +216,7 @@ public final class KvStateMachine {
      * different time on each store.
      */
     private ApplyResult applyFrozen(CommittedEntry entry, AdminHandler admin) {
-        return entry.command()
-                                instanceof
-                                RaftCommand.Stamped(
-                                        var unused,
-                                        RaftCommand.InEpoch(long version, RaftCommand.Merge merge))
+        return entry.command() instanceof RaftCommand.Stamped stamped && stamped.command() instanceof RaftCommand.InEpoch(long version, RaftCommand.Merge merge)
                         && merge.step() == RaftCommand.Merge.Step.RELEASE
                         && version == bounds().version()
                         && version == merge.source().version()
@@ -282,14 +278,9 @@ public final class KvStateMachine {
                     results.add(new ApplyResult.WrongRange());
                     continue;
                 }
-                switch (unstamped instanceof RaftCommand.InEpoch(var unused, var inner)
-                        ? inner
-                        : unstamped) {
-                    case RaftCommand.Stamped unused2 ->
-                            throw new IllegalArgumentException("an entry is wrapped twice");
-                    case RaftCommand.InEpoch unused2 ->
-                            throw new IllegalArgumentException("an entry is wrapped twice");
-                    case RaftCommand.ClientCommand command ->
+                switch (unstamped instanceof RaftCommand.InEpoch inEpoch ? inEpoch.command() : unstamped) {
+case RaftCommand.Wrapper wrapper -> throw new IllegalArgumentException("an entry is wrapped twice");
+case RaftCommand.ClientCommand command ->
                             results.add(
                                     applyCommand(batch.beginEntry(entry.index()), command, budget));
                     case RaftCommand.Batch(var parts) -> {
@@ -300,31 +291,11 @@ public final class KvStateMachine {
                         }
                         results.add(new ApplyResult.Batch(partResults));
                     }
-                    case RaftCommand.ExpireSessions(long beforeMillis) -> {
-                        batch.beginEntry(entry.index()).expireSessions(beforeMillis);
-                        results.add(DONE);
-                    }
-                    case RaftCommand.ExpireAllSessions(long nowMillis) -> {
-                        batch.beginEntry(entry.index()).expireAllSessions(nowMillis);
-                        results.add(DONE);
-                    }
-                    case RaftCommand.RaiseVersionBase(long base) -> {
-                        batch.beginEntry(entry.index()).raiseVersionBase(base);
-                        results.add(DONE);
-                    }
-                    case RaftCommand.Tick() -> {
-                        batch.beginEntry(entry.index());
-                        results.add(DONE);
-                    }
-                    case RaftCommand.Expire expire -> {
-                        batch.beginEntry(entry.index()).expire(expire);
-                        results.add(DONE);
-                    }
-                    case RaftCommand.ExpireAttached expire -> {
-                        batch.beginEntry(entry.index()).expire(expire);
-                        results.add(DONE);
-                    }
-                    case RaftCommand.PinCommand command -> {
+                    case RaftCommand.Maintenance command -> {
+batch.beginEntry(entry.index()).execute(command);
+results.add(DONE);
+}
+case RaftCommand.PinCommand command -> {
                         batch.beginEntry(entry.index());
                         if (command instanceof RaftCommand.Cut) {
                             batch.raiseCutTimestamp(command.timestamp());

@@ -26,30 +26,18 @@ import org.jspecify.annotations.Nullable;
  */
 public sealed interface Command {
     /** Returns false if this command only deletes or checks keys, which a full disk permits. */
-    default boolean addsData() {
-        return switch (this) {
-            case RawPut unused -> true;
-            case RawPutAll unused -> true;
-            case CasPut unused -> true;
-            case CasIncrement unused -> true;
-            case CasExpire unused -> true;
-            case CompareAndSwap unused -> true;
-            case Restore restore ->
-                    restore.step() instanceof RestoreStep.Load
-                            || restore.step() instanceof RestoreStep.LoadExtensions;
-            case Extension extension -> extension.kind() == Extension.Kind.WRITE;
-            case LeaseCommand lease -> lease instanceof GrantLease;
-            case TransactionCommand command ->
-                    command instanceof Prepare prepare && prepare.batch().addsData();
-            case RejectEndedLease unused -> false;
-            case RawDelete unused -> false;
-            case RawDeleteRange unused -> false;
-            case CompareAndDelete unused -> false;
-            case CasDelete unused -> false;
-            case CasDeleteRange unused -> false;
-            case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
-        };
-    }
+default boolean addsData() {
+return switch (this) {
+case SingleKey single -> single instanceof CasWrite || single instanceof RawPut;
+case RangeCommand deletion -> false;
+case RawPutAll puts -> true;
+case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
+case Restore restore -> restore.step() instanceof RestoreStep.Load || restore.step() instanceof RestoreStep.LoadExtensions;
+case Extension extension -> extension.kind() == Extension.Kind.WRITE;
+case LeaseCommand lease -> lease instanceof GrantLease;
+case TransactionCommand command -> command instanceof Prepare prepare && prepare.batch().addsData();
+case RejectEndedLease unused -> false;
+};}
 
     /**
      * Returns the individual keys that this command accesses, or the IDs of the leases that it
@@ -58,7 +46,7 @@ public sealed interface Command {
     default List<Bytes> keys() {
         return switch (this) {
             case SingleKey single -> List.of(single.key());
-            case Restore(var unused, RestoreStep.LoadExtensions load) ->
+            case Restore restore when restore.step() instanceof RestoreStep.LoadExtensions load ->
                     load.namespaces().stream().map(Namespace::prefix).toList();
             case Restore restore -> restore.entries().stream().map(RestoreStep.Entry::key).toList();
             case RawPutAll(var entries) -> entries.stream().map(RawEntry::key).toList();
@@ -76,9 +64,7 @@ public sealed interface Command {
             case Extension extension -> List.of(extension.namespace().prefix());
             case RangeCommand unused -> List.of();
             case RejectEndedLease unused -> List.of();
-            case Decide unused -> List.of();
-            case Finish unused -> List.of();
-            case DeleteCommitRecords unused -> List.of();
+            case TransactionCommand afterPrepare -> List.of();
         };
     }
 
@@ -101,7 +87,10 @@ public sealed interface Command {
                 : KeyRange.ALL;
     }
 
-    /** A command that accesses one key. */
+    /** A command that names CAS keys, so that the locks of transactions apply to it. */
+sealed interface CasAccess extends Command {}
+
+/** A command that accesses one key. */
     sealed interface SingleKey extends Command {
         Bytes key();
 
@@ -127,7 +116,7 @@ public sealed interface Command {
     }
 
     /** A write that gives one CAS key a new version. */
-    sealed interface CasWrite extends SingleKey {
+    sealed interface CasWrite extends SingleKey, CasAccess {
 
         ExpiryChange expiry();
 
@@ -211,13 +200,13 @@ public sealed interface Command {
      * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
      * with version 0, or {@link CommandResult.Conflict}.
      */
-    record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey {}
+    record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey, CasAccess {}
 
     /**
      * Deletes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
      * version 0, or {@link CommandResult.Conflict} if the key is absent.
      */
-    record CasDelete(Bytes key) implements SingleKey {}
+    record CasDelete(Bytes key) implements SingleKey, CasAccess {}
 
     /**
      * Writes a CAS key's current value with another expiry. The result is {@link
@@ -232,7 +221,7 @@ public sealed interface Command {
      *
      * @param steps must have distinct keys
      */
-    record CasBatch(List<CasStep> steps) implements Command {
+    record CasBatch(List<CasStep> steps) implements CasAccess {
         public CasBatch {
             steps = List.copyOf(steps);
         }
@@ -265,7 +254,7 @@ public sealed interface Command {
      *
      * @param range must lie within the region
      */
-    record CasDeleteRange(KeyRange range) implements RangeCommand {}
+    record CasDeleteRange(KeyRange range) implements RangeCommand, CasAccess {}
 
     /**
      * Takes the place of a write that names a lease that has ended. It changes nothing, and its
@@ -295,7 +284,7 @@ public sealed interface Command {
      */
     record Prepare(
             UUID id, Bytes anchor, CasBatch batch, List<KeyRange> ranges, boolean reportsVersions)
-            implements TransactionCommand {
+            implements TransactionCommand, CasAccess {
         public Prepare {
             ranges = List.copyOf(ranges);
         }

@@ -1,4 +1,5 @@
 package io.flaredb.kv.command;
+import java.util.function.Function;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
@@ -73,83 +74,32 @@ final class CommandCodec {
     private static final byte EXPIRY_ATTACH = 3;
     private static final byte EXPIRY_AFTER_IF_CREATED = 4;
 
-    private static final int MAX_ENCODED_KEY_BYTES = 0xFFFF;
+
 
     private CommandCodec() {}
 
-    static int sizeOf(Command command) {
-        return 1
-                + (command instanceof Command.CasWrite write ? expirySize(write.expiry()) : 0)
-                + switch (command) {
-                    case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
-                    case Command.Extension(var namespace, var unused, var unused2, Bytes payload) ->
-                            2 + keySize(namespace.prefix()) + payload.size();
-                    case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
-                    case Command.TransactionCommand step -> TransactionCommandCodec.sizeOf(step);
-                    case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
-                    case Command.RawDelete(Bytes key) -> key.size();
-                    case Command.Restore restore -> RestoreCommandCodec.sizeOf(restore);
-                    case Command.RawPutAll(var entries) -> {
-                        int size = Integer.BYTES;
-                        for (RawEntry entry : entries) {
-                            size += keySize(entry.key()) + Integer.BYTES + entry.value().size();
-                        }
-                        yield size;
-                    }
-                    case Command.RawDeleteRange(KeyRange range) -> rangeSize(range);
-                    case Command.CasPut(Bytes key, Bytes value, var unused) ->
-                            keySize(key) + value.size();
-                    case Command.CasIncrement(Bytes key, var unused, var unused2) ->
-                            Long.BYTES + key.size();
-                    case Command.CompareAndSwap(Bytes key, var unused, Bytes value, var unused2) ->
-                            Long.BYTES + keySize(key) + value.size();
-                    case Command.CompareAndDelete(Bytes key, long unused) ->
-                            Long.BYTES + key.size();
-                    case Command.CasDelete(Bytes key) -> key.size();
-                    case Command.CasExpire(Bytes key, var unused) -> key.size();
-                    case Command.CasBatch(var steps) -> stepsSize(steps);
-                    case Command.CasDeleteRange(KeyRange range) -> rangeSize(range);
-                };
-    }
 
-    static ByteBuffer put(ByteBuffer out, Command command) {
-        return switch (command) {
-            case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
-            case Command.TransactionCommand step -> TransactionCommandCodec.put(out, step);
-            case Command.RejectEndedLease(Bytes leaseId) ->
-                    out.put(REJECT_ENDED_LEASE).put(leaseId.unsafeArray());
-            case Command.RawPut(Bytes key, Bytes value) ->
-                    putKey(out.put(RAW_PUT), key).put(value.unsafeArray());
-            case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
-            case Command.Extension(var namespace, var kind, boolean needsStamp, Bytes payload) -> {
-                out.put(EXTENSION).put((byte) kind.ordinal()).put((byte) (needsStamp ? 1 : 0));
-                yield putKey(out, namespace.prefix()).put(payload.unsafeArray());
-            }
-            case Command.RawDelete(Bytes key) -> out.put(RAW_DELETE).put(key.unsafeArray());
-            case Command.RawPutAll(var entries) -> {
-                out.put(RAW_PUT_ALL).putInt(entries.size());
-                entries.forEach(entry -> putValue(putKey(out, entry.key()), entry.value()));
-                yield out;
-            }
-            case Command.RawDeleteRange(KeyRange range) ->
-                    putRange(out.put(RAW_DELETE_RANGE), range);
-            case Command.CasPut(Bytes key, Bytes value, var expiry) ->
-                    putKey(putExpiry(out.put(CAS_PUT), expiry), key).put(value.unsafeArray());
-            case Command.CasIncrement(Bytes key, long delta, var expiry) ->
-                    putExpiry(out.put(CAS_INCREMENT), expiry).putLong(delta).put(key.unsafeArray());
-            case Command.CompareAndSwap(Bytes key, long expected, Bytes value, var expiry) ->
-                    putKey(putExpiry(out.put(COMPARE_AND_SWAP), expiry).putLong(expected), key)
-                            .put(value.unsafeArray());
-            case Command.CompareAndDelete(Bytes key, long expected) ->
-                    out.put(COMPARE_AND_DELETE).putLong(expected).put(key.unsafeArray());
-            case Command.CasDelete(Bytes key) -> out.put(CAS_DELETE).put(key.unsafeArray());
-            case Command.CasExpire(Bytes key, var expiry) ->
-                    putExpiry(out.put(CAS_EXPIRE), expiry).put(key.unsafeArray());
-            case Command.CasBatch(var steps) -> putSteps(out.put(CAS_BATCH), steps);
-            case Command.CasDeleteRange(KeyRange range) ->
-                    putRange(out.put(CAS_DELETE_RANGE), range);
-        };
-    }
+
+static EntryWriter put(EntryWriter out, Command command) {
+return switch (command) {
+case Command.RawPut(Bytes key, Bytes value) -> out.u8(RAW_PUT).key(key).raw(value);
+case Command.RawDelete(Bytes key) -> out.u8(RAW_DELETE).raw(key);
+case Command.RawPutAll(var entries) -> out.u8(RAW_PUT_ALL).list(entries, (to, entry) -> to.key(entry.key()).value(entry.value()));
+case Command.RawDeleteRange(KeyRange range) -> out.u8(RAW_DELETE_RANGE).range(range);
+case Command.CasPut(Bytes key, Bytes value, var expiry) -> putExpiry(out.u8(CAS_PUT), expiry).key(key).raw(value);
+case Command.CasIncrement(Bytes key, long delta, var expiry) -> putExpiry(out.u8(CAS_INCREMENT), expiry).u64(delta).raw(key);
+case Command.CompareAndSwap(Bytes key, long expected, Bytes value, var expiry) -> putExpiry(out.u8(COMPARE_AND_SWAP), expiry).u64(expected).key(key).raw(value);
+case Command.CompareAndDelete(Bytes key, long expected) -> out.u8(COMPARE_AND_DELETE).u64(expected).raw(key);
+case Command.CasDelete(Bytes key) -> out.u8(CAS_DELETE).raw(key);
+case Command.CasExpire(Bytes key, var expiry) -> putExpiry(out.u8(CAS_EXPIRE), expiry).raw(key);
+case Command.CasBatch(var steps) -> out.u8(CAS_BATCH).list(steps, CommandCodec::putStep);
+case Command.CasDeleteRange(KeyRange range) -> out.u8(CAS_DELETE_RANGE).range(range);
+case Command.RejectEndedLease(Bytes leaseId) -> out.u8(REJECT_ENDED_LEASE).raw(leaseId);
+case Command.Extension(var namespace, var kind, boolean needsStamp, Bytes payload) -> out.u8(EXTENSION).u8(kind.ordinal()).flag(needsStamp).key(namespace.prefix()).raw(payload);
+case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
+case Command.TransactionCommand step -> TransactionCommandCodec.put(out, step);
+case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
+};}
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command get(byte tag, ByteBuffer in) {
@@ -158,7 +108,7 @@ final class CommandCodec {
             case EXTENSION -> getExtension(in);
             case RAW_PUT -> new Command.RawPut(getKey(in), getRest(in));
             case RAW_DELETE -> new Command.RawDelete(getRest(in));
-            case RAW_PUT_ALL -> new Command.RawPutAll(getEntries(in));
+            case RAW_PUT_ALL -> new Command.RawPutAll(getList(in, CommandCodec::getEntry));
             case RAW_DELETE_RANGE -> new Command.RawDeleteRange(getRange(in));
             case CAS_PUT -> {
                 ExpiryChange expiry = getExpiry(in);
@@ -194,42 +144,27 @@ final class CommandCodec {
                 ExpiryChange expiry = getExpiry(in);
                 yield new Command.CasExpire(getRest(in), expiry);
             }
-            case CAS_BATCH -> new Command.CasBatch(getSteps(in));
+            case CAS_BATCH -> new Command.CasBatch(getList(in, CommandCodec::getStep));
             case CAS_DELETE_RANGE -> new Command.CasDeleteRange(getRange(in));
             default -> throw unknownTag("a Raft log entry", tag);
         };
     }
 
-    private static Command getExtension(ByteBuffer in) {
-        Command.Extension.Kind[] kinds = Command.Extension.Kind.values();
-        byte kind = in.get();
-        byte needsStamp = in.get();
-        if (kind < 0 || kind >= kinds.length || (needsStamp & ~1) != 0) {
-            throw unknownTag("an extension's command in the Raft log", kind);
-        }
-        return new Command.Extension(
-                Namespace.withPrefix(getKey(in)), kinds[kind], needsStamp == 1, getRest(in));
-    }
+private static Command getExtension(ByteBuffer in) {
+var kind = getEnum(in, Command.Extension.Kind.values(), "an extension's command");
+boolean needsStamp = getFlag(in);
+return new Command.Extension(Namespace.withPrefix(getKey(in)), kind, needsStamp, getRest(in));
+}
 
-    private static int expirySize(ExpiryChange expiry) {
-        return switch (expiry) {
-            case ExpiryChange.Keep() -> 1;
-            case ExpiryChange.Clear() -> 1;
-            case ExpiryChange.After unused -> 1 + Long.BYTES;
-            case ExpiryChange.Attach(Bytes leaseId) -> 1 + leaseId.size();
-        };
-    }
 
-    private static ByteBuffer putExpiry(ByteBuffer out, ExpiryChange expiry) {
-        return switch (expiry) {
-            case ExpiryChange.Keep() -> out.put(EXPIRY_KEEP);
-            case ExpiryChange.Clear() -> out.put(EXPIRY_CLEAR);
-            case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
-                    out.put(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).putLong(ttlMillis);
-            case ExpiryChange.Attach(Bytes leaseId) ->
-                    out.put(EXPIRY_ATTACH).put(leaseId.unsafeArray());
-        };
-    }
+
+private static EntryWriter putExpiry(EntryWriter out, ExpiryChange expiry) {
+return switch (expiry) {
+case ExpiryChange.Keep() -> out.u8(EXPIRY_KEEP);
+case ExpiryChange.Clear() -> out.u8(EXPIRY_CLEAR);
+case ExpiryChange.After(long ttlMillis, boolean ifCreated) -> out.u8(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).u64(ttlMillis);
+case ExpiryChange.Attach(Bytes leaseId) -> out.u8(EXPIRY_ATTACH).raw(leaseId);
+};}
 
     private static ExpiryChange getExpiry(ByteBuffer in) {
         byte tag = in.get();
@@ -247,79 +182,33 @@ final class CommandCodec {
         return getBytes(in, ExpiryLimits.LEASE_ID_BYTES);
     }
 
-    static int keySize(Bytes key) {
-        return Short.BYTES + key.size();
-    }
 
-    static int rangeSize(KeyRange range) {
-        return keySize(range.startInclusive()) + keySize(range.endExclusive());
-    }
 
-    /** A truncated size would make the followers apply a different key than the leader. */
-    static ByteBuffer putKey(ByteBuffer out, Bytes key) {
-        if (key.size() > MAX_ENCODED_KEY_BYTES) {
-            throw new IllegalArgumentException(
-                    "key is " + key.size() + " bytes; the maximum is " + SizeLimits.MAX_KEY_BYTES);
-        }
-        return out.putShort((short) key.size()).put(key.unsafeArray());
-    }
 
-    static void putValue(ByteBuffer out, Bytes value) {
-        out.putInt(value.size()).put(value.unsafeArray());
-    }
 
-    static ByteBuffer putRange(ByteBuffer out, KeyRange range) {
-        return putKey(putKey(out, range.startInclusive()), range.endExclusive());
-    }
+    
 
-    private static byte stepTag(CasStep step) {
-        return switch (step) {
-            case CasStep.Swap unused -> STEP_SWAP;
-            case CasStep.Put unused -> STEP_PUT;
-            case CasStep.Remove unused -> STEP_REMOVE;
-            case CasStep.Increment unused -> STEP_INCREMENT;
-            case CasStep.Delete unused -> STEP_DELETE;
-            case CasStep.Check unused -> STEP_CHECK;
-        };
-    }
 
-    static int stepsSize(List<CasStep> steps) {
-        int size = Integer.BYTES;
-        for (CasStep step : steps) {
-            size += stepSize(step);
-        }
-        return size;
-    }
 
-    static ByteBuffer putSteps(ByteBuffer out, List<CasStep> steps) {
-        out.putInt(steps.size());
-        steps.forEach(step -> putStep(out, step));
-        return out;
-    }
 
-    private static int stepSize(CasStep step) {
-        int size = 1 + keySize(step.key()) + (step instanceof CasStep.Conditional ? Long.BYTES : 0);
-        if (step instanceof CasStep.Write write) {
-            size += Integer.BYTES + write.value().size() + expirySize(write.expiry());
-        } else if (step instanceof CasStep.Increment) {
-            size += Long.BYTES + expirySize(step.expiry());
-        }
-        return size;
-    }
 
-    private static void putStep(ByteBuffer out, CasStep step) {
-        out.put(stepTag(step));
-        if (step instanceof CasStep.Conditional conditional) {
-            out.putLong(conditional.expectedVersion());
-        }
-        putKey(out, step.key());
-        if (step instanceof CasStep.Write write) {
-            putValue(out, write.value());
-            putExpiry(out, write.expiry());
-        } else if (step instanceof CasStep.Increment add) {
-            putExpiry(out.putLong(add.delta()), add.expiry());
-        }
-    }
+
+
+
+
+
+
+
+
+static EntryWriter putStep(EntryWriter out, CasStep step) {
+return switch (step) {
+case CasStep.Swap(Bytes key, long expected, Bytes value, var expiry) -> putExpiry(out.u8(STEP_SWAP).u64(expected).key(key).value(value), expiry);
+case CasStep.Put(Bytes key, Bytes value, var expiry) -> putExpiry(out.u8(STEP_PUT).key(key).value(value), expiry);
+case CasStep.Increment(Bytes key, long delta, var expiry) -> putExpiry(out.u8(STEP_INCREMENT).key(key).u64(delta), expiry);
+case CasStep.Delete(Bytes key, long expected) -> out.u8(STEP_DELETE).u64(expected).key(key);
+case CasStep.Remove(Bytes key) -> out.u8(STEP_REMOVE).key(key);
+case CasStep.Check(Bytes key, long expected) -> out.u8(STEP_CHECK).u64(expected).key(key);
+};}
 
     static Bytes getKey(ByteBuffer in) {
         return getBytes(in, Short.toUnsignedInt(in.getShort()));
@@ -333,52 +222,57 @@ final class CommandCodec {
         return new KeyRange(getKey(in), getKey(in));
     }
 
-    private static List<RawEntry> getEntries(ByteBuffer in) {
-        int count = getCount(in);
-        List<RawEntry> entries = new ArrayList<>();
-        for (int i = 0; i < count; i++) {
-            entries.add(new RawEntry(getKey(in), getBytes(in, in.getInt())));
-        }
-        return entries;
-    }
 
-    static List<CasStep> getSteps(ByteBuffer in) {
-        int count = getCount(in);
-        List<CasStep> steps = new ArrayList<>();
-        for (int i = 0; i < count; i++) {
-            byte tag = in.get();
-            long expected =
-                    tag == STEP_PUT || tag == STEP_REMOVE || tag == STEP_INCREMENT
-                            ? 0
-                            : in.getLong();
-            Bytes key = getKey(in);
-            steps.add(
-                    switch (tag) {
-                        case STEP_SWAP ->
-                                new CasStep.Swap(
-                                        key, expected, getBytes(in, in.getInt()), getExpiry(in));
-                        case STEP_PUT ->
-                                new CasStep.Put(key, getBytes(in, in.getInt()), getExpiry(in));
-                        case STEP_DELETE -> new CasStep.Delete(key, expected);
-                        case STEP_REMOVE -> new CasStep.Remove(key);
-                        case STEP_INCREMENT ->
-                                new CasStep.Increment(key, in.getLong(), getExpiry(in));
-                        case STEP_CHECK -> new CasStep.Check(key, expected);
-                        default -> throw unknownTag("a CAS batch step in the Raft log", tag);
-                    });
-        }
-        return steps;
-    }
 
-    private static int getCount(ByteBuffer in) {
-        int count = in.getInt();
-        if (count < 0) {
-            throw new BufferUnderflowException();
-        }
-        return count;
-    }
+private static RawEntry getEntry(ByteBuffer in) { return new RawEntry(getKey(in), getValue(in)); }
 
-    static Bytes getBytes(ByteBuffer in, int size) {
+static CasStep getStep(ByteBuffer in) {
+byte tag = in.get();
+long expected = tag == STEP_PUT || tag == STEP_REMOVE || tag == STEP_INCREMENT ? 0 : in.getLong();
+Bytes key = getKey(in);
+return switch (tag) {
+case STEP_SWAP -> new CasStep.Swap(key, expected, getValue(in), getExpiry(in));
+case STEP_PUT -> new CasStep.Put(key, getValue(in), getExpiry(in));
+case STEP_DELETE -> new CasStep.Delete(key, expected);
+case STEP_REMOVE -> new CasStep.Remove(key);
+case STEP_INCREMENT -> new CasStep.Increment(key, in.getLong(), getExpiry(in));
+case STEP_CHECK -> new CasStep.Check(key, expected);
+default -> throw unknownTag("a CAS batch step in the Raft log", tag);
+};}
+
+static Bytes getValue(ByteBuffer in) { return getBytes(in, in.getInt()); }
+
+static boolean getFlag(ByteBuffer in) {
+byte flag = in.get();
+if (flag != 0 && flag != 1) { throw new IllegalArgumentException("a flag is " + flag); }
+return flag == 1;
+}
+
+static <E> E getEnum(ByteBuffer in, E[] values, String subject) {
+byte ordinal = in.get();
+if (ordinal < 0 || ordinal >= values.length) { throw unknownTag(subject + " in the Raft log", ordinal); }
+return values[ordinal];
+}
+
+/** Reads a count and that many elements, each of which has at least one byte. */
+static <T> List<T> getList(ByteBuffer in, Function<ByteBuffer, T> element) { return getList(in, in.remaining(), element); }
+
+static <T> List<T> getList(ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
+int count = in.getInt();
+if (count < 0 || count > maxCount) { throw new BufferUnderflowException(); }
+List<T> elements = new ArrayList<>();
+for (int i = 0; i < count; i++) { elements.add(element.apply(in)); }
+return elements;
+}
+
+/** Reads elements up to the end of the buffer. */
+static <T> List<T> getAll(ByteBuffer in, Function<ByteBuffer, T> element) {
+List<T> elements = new ArrayList<>();
+while (in.hasRemaining()) { elements.add(element.apply(in)); }
+return elements;
+}
+
+    private static Bytes getBytes(ByteBuffer in, int size) {
         if (size < 0 || size > in.remaining()) {
             throw new BufferUnderflowException();
         }

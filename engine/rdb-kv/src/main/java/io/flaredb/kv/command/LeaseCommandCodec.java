@@ -30,39 +30,15 @@ final class LeaseCommandCodec {
 
     private LeaseCommandCodec() {}
 
-    /** Returns the size of the encoding without its tag. */
-    static int sizeOf(Command.LeaseCommand command) {
-        return switch (command) {
-            case Command.GrantLease grant ->
-                    2 * Long.BYTES + 2 * Integer.BYTES + encode(grant.owner()).length;
-            case Command.RenewLeases(var leaseIds, var requester) ->
-                    idsSize(leaseIds) + encode(requester).length;
-            case Command.RevokeLease(var leaseId, var requester) ->
-                    leaseId.size() + encode(requester).length;
-            case Command.ExpireLeases(var leaseIds, var unused) ->
-                    idsSize(leaseIds) + 2 * Long.BYTES;
-        };
-    }
+    
 
-    static ByteBuffer put(ByteBuffer out, Command.LeaseCommand command) {
-        return switch (command) {
-            case Command.GrantLease grant ->
-                    out.put(GRANT)
-                            .putLong(grant.idPrefix())
-                            .putLong(grant.ttlMillis())
-                            .putInt(grant.ownerLimit())
-                            .putInt(grant.regionLimit())
-                            .put(encode(grant.owner()));
-            case Command.RenewLeases(var leaseIds, var requester) ->
-                    putIds(out.put(RENEW), leaseIds).put(encode(requester));
-            case Command.RevokeLease(var leaseId, var requester) ->
-                    out.put(REVOKE).put(leaseId.unsafeArray()).put(encode(requester));
-            case Command.ExpireLeases(var leaseIds, var outage) ->
-                    putIds(out.put(EXPIRE), leaseIds)
-                            .putLong(outage.endMillis())
-                            .putLong(outage.durationMillis());
-        };
-    }
+static EntryWriter put(EntryWriter out, Command.LeaseCommand command) {
+return switch (command) {
+case Command.GrantLease grant -> out.u8(GRANT).u64(grant.idPrefix()).u64(grant.ttlMillis()).u32(grant.ownerLimit()).u32(grant.regionLimit()).raw(encode(grant.owner()));
+case Command.RenewLeases(var leaseIds, var requester) -> out.u8(RENEW).list(leaseIds, EntryWriter::raw).raw(encode(requester));
+case Command.RevokeLease(var leaseId, var requester) -> out.u8(REVOKE).raw(leaseId).raw(encode(requester));
+case Command.ExpireLeases(var leaseIds, var outage) -> out.u8(EXPIRE).list(leaseIds, EntryWriter::raw).u64(outage.endMillis()).u64(outage.durationMillis());
+};}
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command.LeaseCommand get(byte tag, ByteBuffer in) {
@@ -78,27 +54,13 @@ final class LeaseCommandCodec {
         };
     }
 
-    private static int idsSize(List<Bytes> leaseIds) {
-        return Integer.BYTES + leaseIds.size() * ExpiryLimits.LEASE_ID_BYTES;
-    }
 
-    private static ByteBuffer putIds(ByteBuffer out, List<Bytes> leaseIds) {
-        out.putInt(leaseIds.size());
-        leaseIds.forEach(leaseId -> out.put(leaseId.unsafeArray()));
-        return out;
-    }
 
-    private static List<Bytes> getIds(ByteBuffer in) {
-        List<Bytes> leaseIds = new ArrayList<>();
-        for (long count = Integer.toUnsignedLong(in.getInt()); count > 0; count--) {
-            leaseIds.add(CommandCodec.getLeaseId(in));
-        }
-        return leaseIds;
-    }
 
-    private static byte[] encode(@Nullable String name) {
-        return Objects.requireNonNullElse(name, "").getBytes(StandardCharsets.UTF_8);
-    }
+
+private static List<Bytes> getIds(ByteBuffer in) { return CommandCodec.getList(in, CommandCodec::getLeaseId); }
+
+private static Bytes encode(@Nullable String name) { return Bytes.wrap(Objects.requireNonNullElse(name, "").getBytes(StandardCharsets.UTF_8)); }
 
     private static String getName(ByteBuffer in) {
         try {

@@ -17,104 +17,39 @@ public sealed interface RaftCommand {
      * Returns whether this command can increase the size of the data. Other commands may use the
      * reserved disk space.
      */
-    default boolean addsData() {
-        return switch (this) {
-            case Write(Command command) -> command.addsData();
-            case IdempotentWrite write -> write.command().addsData();
-            case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
-            case InEpoch(var unused, RaftCommand command) -> command.addsData();
-            case Stamped(var unused, RaftCommand command) -> command.addsData();
-            case Tick() -> false;
-            case RangeChange unused -> false;
-            case PinCommand unused -> false;
-            case Expire unused -> false;
-            case ExpireAttached unused -> false;
-            case ResolveWrite unused -> false;
-            case ExpireSessions unused -> false;
-            case UpdateRegion unused -> false;
-            case ChangeRange unused -> false;
-            case InheritDeadlineOffsets unused -> false;
-            case ComputeHash unused -> false;
-            case MarkWatched() -> false;
-            case RaiseVersionBase unused -> false;
-            case RenewVersions unused -> false;
-            case ExpireAllSessions unused -> false;
-        };
-    }
+default boolean addsData() { return false; }
 
     /**
      * Returns whether this command reads the region time. The leader then proposes it inside a
      * {@link Stamped} entry, so the command itself carries no time.
      */
-    default boolean needsStamp() {
-        return switch (this) {
-            case Write(Command command) -> command.needsStamp();
-            case IdempotentWrite write -> write.command().needsStamp();
-            case Batch(List<ClientCommand> parts) -> {
-                for (ClientCommand part : parts) {
-                    if (part.needsStamp()) {
-                        yield true;
-                    }
-                }
-                yield false;
-            }
-            case InEpoch(var unused, RaftCommand command) -> command.needsStamp();
-            case Tick() -> true;
-            case Expire unused -> true;
-            case PinCommand unused -> true;
-            case RangeChange unused -> true;
-            case Stamped unused -> false;
-            case ExpireAttached unused -> false;
-            case ResolveWrite unused -> false;
-            case ExpireSessions unused -> false;
-            case UpdateRegion unused -> false;
-            case ChangeRange unused -> false;
-            case InheritDeadlineOffsets unused -> false;
-            case ComputeHash unused -> false;
-            case MarkWatched() -> false;
-            case RaiseVersionBase unused -> false;
-            case RenewVersions unused -> false;
-            case ExpireAllSessions unused -> false;
-        };
-    }
+default boolean needsStamp() { return false; }
 
     /**
      * Returns whether a region with these bounds may apply this command: it has the epoch version
      * that the proposer saw, and contains the command's keys.
      */
-    default boolean isValidIn(RegionBounds bounds) {
-        return switch (this) {
-            case IdempotentWrite write -> write.command().isWithin(bounds.range());
-            case Write(Command command) -> command.isWithin(bounds.range());
-            case InEpoch(long version, RaftCommand command) ->
-                    version == bounds.version() && command.isValidIn(bounds);
-            case Stamped(var unused, RaftCommand command) -> command.isValidIn(bounds);
-            case Batch(List<ClientCommand> parts) -> {
-                for (int i = 0; i < parts.size(); i++) {
-                    if (!parts.get(i).isValidIn(bounds)) {
-                        yield false;
-                    }
-                }
-                yield true;
-            }
-            case Expire(var keys) -> keys.stream().allMatch(bounds.range()::contains);
-            case ExpireAttached(var attachments) ->
-                    attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
-            case Tick() -> true;
-            case RangeChange unused -> true;
-            case PinCommand unused -> true;
-            case ResolveWrite unused -> true;
-            case ExpireSessions unused -> true;
-            case UpdateRegion unused -> true;
-            case ChangeRange unused -> true;
-            case InheritDeadlineOffsets unused -> true;
-            case ComputeHash unused -> true;
-            case MarkWatched() -> true;
-            case RaiseVersionBase unused -> true;
-            case RenewVersions unused -> true;
-            case ExpireAllSessions unused -> true;
-        };
-    }
+default boolean isValidIn(RegionBounds bounds) { return true; }
+
+/** Adds a condition or a time to another command. */
+sealed interface Wrapper extends RaftCommand {
+RaftCommand command();
+
+@Override default boolean addsData() { return command().addsData(); }
+
+@Override default boolean isValidIn(RegionBounds bounds) { return command().isValidIn(bounds); }
+}
+
+/** A command that reads the region time. */
+sealed interface Timed extends RaftCommand {
+@Override default boolean needsStamp() { return true; }
+}
+
+/** A command without a result that changes only the state of the batch that applies it. */
+sealed interface Maintenance extends RaftCommand {}
+
+/** Returns the command without its {@link Wrapper}s. */
+default RaftCommand unwrapped() { return this instanceof Wrapper wrapper ? wrapper.command().unwrapped() : this; }
 
     /**
      * Applies a command only if the region still has an epoch version. Checking keys is not enough:
@@ -123,7 +58,11 @@ public sealed interface RaftCommand {
      *
      * @param command neither {@link Stamped} nor another {@code InEpoch}
      */
-    record InEpoch(long version, RaftCommand command) implements RaftCommand {}
+    record InEpoch(long version, RaftCommand command) implements Wrapper {
+@Override public boolean needsStamp() { return command.needsStamp(); }
+
+@Override public boolean isValidIn(RegionBounds bounds) { return version == bounds.version() && command.isValidIn(bounds); }
+}
 
     /**
      * Sets the region's range, unless it already has this epoch version or a later one. Keys that
@@ -135,7 +74,7 @@ public sealed interface RaftCommand {
     record InheritDeadlineOffsets(DeadlineOffsets offsets) implements RaftCommand {}
 
     /** A split, or a step of a merge. It has no effect unless the region's state allows it. */
-    sealed interface RangeChange extends RaftCommand {}
+    sealed interface RangeChange extends Timed {}
 
     /**
      * Gives the keys from {@code key} on to a new region.
@@ -180,7 +119,7 @@ public sealed interface RaftCommand {
      * @param timeMillis between 1 and {@link #MAX_TIME_MILLIS}
      * @param command any command except another stamped one
      */
-    record Stamped(long timeMillis, RaftCommand command) implements RaftCommand {
+    record Stamped(long timeMillis, RaftCommand command) implements Wrapper {
         /** About 139 years, which leaves a margin for conversions to nanoseconds. */
         public static final long MAX_TIME_MILLIS = 1L << 42;
 
@@ -204,16 +143,26 @@ public sealed interface RaftCommand {
         }
     }
 
-    /** A write without a request ID. It is not deduplicated. */
-    record Write(Command command) implements ClientCommand {}
+    /** A client's write, with or without a request ID. */
+sealed interface ClientWrite extends ClientCommand {
+Command command();
+
+@Override default boolean addsData() { return command().addsData(); }
+
+@Override default boolean needsStamp() { return command().needsStamp(); }
+
+@Override default boolean isValidIn(RegionBounds bounds) { return command().isWithin(bounds.range()); }
+}
+
+/** A write without a request ID. It is not deduplicated. */
+    record Write(Command command) implements ClientWrite {}
 
     /**
      * A write that executes at most once, however often it is retried.
      *
      * @param nowMillis the proposing leader's wall-clock time
      */
-    record IdempotentWrite(ClientRequestId id, long nowMillis, Command command)
-            implements ClientCommand {}
+    record IdempotentWrite(ClientRequestId id, long nowMillis, Command command) implements ClientWrite {}
 
     /**
      * Looks up the result of an idempotent write. If the write has not executed, fences it so that
@@ -233,12 +182,17 @@ public sealed interface RaftCommand {
         public static final int MAX_PARTS = 1_024;
 
         public Batch {
-            parts = List.copyOf(parts);
-        }
+            parts = List.copyOf(parts); }
+
+@Override public boolean addsData() { return parts.stream().anyMatch(RaftCommand::addsData); }
+
+@Override public boolean needsStamp() { return parts.stream().anyMatch(RaftCommand::needsStamp); }
+
+@Override public boolean isValidIn(RegionBounds bounds) { return parts.stream().allMatch(part -> part.isValidIn(bounds)); }
     }
 
     /** Expires the sessions that were last active before {@code beforeMillis}. */
-    record ExpireSessions(long beforeMillis) implements RaftCommand {}
+    record ExpireSessions(long beforeMillis) implements Maintenance {}
 
     /**
      * Commits the region's peers and {@code conf_version} after a configuration change.
@@ -257,7 +211,7 @@ public sealed interface RaftCommand {
      * Makes every later write assign a version above {@code base}, which is unsigned. Stored
      * entries keep their versions. The base never decreases.
      */
-    record RaiseVersionBase(long base) implements RaftCommand {}
+    record RaiseVersionBase(long base) implements Maintenance {}
 
     /**
      * Gives CAS keys their next versions without changing their values. Skips keys that are absent
@@ -279,10 +233,10 @@ public sealed interface RaftCommand {
      * nowMillis}. A retry of an earlier write is then rejected instead of being executed or
      * deduplicated.
      */
-    record ExpireAllSessions(long nowMillis) implements RaftCommand {}
+    record ExpireAllSessions(long nowMillis) implements Maintenance {}
 
     /** Changes the read snapshots that every replica pins in memory. */
-    sealed interface PinCommand extends RaftCommand {
+    sealed interface PinCommand extends Timed {
         /** Returns the timestamp of the snapshot. */
         long timestamp();
     }
@@ -303,7 +257,7 @@ public sealed interface RaftCommand {
             implements PinCommand {}
 
     /** Does nothing. Its {@linkplain Stamped stamp} advances the region time. */
-    record Tick() implements RaftCommand {}
+    record Tick() implements Maintenance, Timed {}
 
     /**
      * Deletes each of the CAS keys whose deadline has passed in region time. A key that has since
@@ -311,16 +265,16 @@ public sealed interface RaftCommand {
      *
      * @param keys at most {@link #MAX_KEYS} keys
      */
-    record Expire(List<Bytes> keys) implements RaftCommand {
+    record Expire(List<Bytes> keys) implements Maintenance, Timed {
         /**
          * The maximum number of keys in one entry. The proposer must also limit their total size.
          */
         public static final int MAX_KEYS = 16_384;
 
         public Expire {
-            checkKeyCount(keys.size());
-            keys = List.copyOf(keys);
-        }
+            checkKeyCount(keys.size()); keys = List.copyOf(keys); }
+
+@Override public boolean isValidIn(RegionBounds bounds) { return keys.stream().allMatch(bounds.range()::contains); }
     }
 
     /**
@@ -329,7 +283,7 @@ public sealed interface RaftCommand {
      *
      * @param attachments at most {@link Expire#MAX_KEYS}
      */
-    record ExpireAttached(List<Attachment> attachments) implements RaftCommand {
+    record ExpireAttached(List<Attachment> attachments) implements Maintenance {
         /** A key and the lease that it was attached to. */
         public record Attachment(Bytes key, Bytes leaseId) {
             public Attachment {
@@ -339,8 +293,9 @@ public sealed interface RaftCommand {
 
         public ExpireAttached {
             checkKeyCount(attachments.size());
-            attachments = List.copyOf(attachments);
-        }
+            attachments = List.copyOf(attachments); }
+
+@Override public boolean isValidIn(RegionBounds bounds) { return attachments.stream().map(Attachment::key).allMatch(bounds.range()::contains); }
     }
 
     private static void checkKeyCount(int count) {

@@ -1,4 +1,9 @@
 package io.flaredb.kv.command;
+import java.nio.charset.StandardCharsets;
+import static io.flaredb.kv.command.CommandCodec.getLeaseId;
+import static io.flaredb.kv.command.CommandCodec.getList;
+import static io.flaredb.kv.command.CommandCodec.getRest;
+import static io.flaredb.kv.command.CommandCodec.getKey;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataCorruptionException;
@@ -32,6 +37,9 @@ import java.util.function.Function;
  * in epoch          [u8 33][u64 epoch version][any entry except stamped and in epoch]
  * change range      [u8 34][bounds, see RegionBounds]
  * mark watched      [u8 44]
+ * cut               [u8 70][u64 timestamp][range][u32 count]
+ *                   count x [u16 owner size][owner][u64 ID][u64 lifetime ms][u8 1 if privileged]
+ * update pin        [u8 71][u64 timestamp][u16 owner size][owner][u64 ID][u8 1 to release]
  * split             [u8 90][u64 child ID][u16 key size][key][descriptor]
  * merge             [u8 91][u8 step][u64 source ID][u64 version][u64 conf_version]
  * inherit offsets   [u8 92][see DeadlineOffsets]
@@ -59,12 +67,13 @@ public final class RaftCommandCodec {
     private static final byte IN_EPOCH = 33;
     private static final byte CHANGE_RANGE = 34;
     private static final byte MARK_WATCHED = 44;
-    private static final byte SPLIT = 90;
+    private static final byte CUT = 70;
+private static final byte UPDATE_PIN = 71;
+private static final byte SPLIT = 90;
     private static final byte MERGE = 91;
     private static final byte INHERIT_DEADLINE_OFFSETS = 92;
 
-    /** The tag, the request ID and the time. */
-    private static final int SESSION_HEADER_BYTES = 1 + 5 * Long.BYTES + Long.BYTES;
+    
 
     private RaftCommandCodec() {}
 
@@ -74,121 +83,50 @@ public final class RaftCommandCodec {
      * @throws IllegalArgumentException if a key is too long for its length field
      */
     public static byte[] encode(RaftCommand entry) {
-        return put(ByteBuffer.allocate(sizeOf(entry)), entry).array();
+        return EntryWriter.encode(entry, RaftCommandCodec::put);
     }
 
     /** Returns the length of the entry's encoding, in bytes. */
-    public static int sizeOf(RaftCommand entry) {
-        return switch (entry) {
-            case RaftCommand.Write(Command command) -> CommandCodec.sizeOf(command);
-            case RaftCommand.IdempotentWrite(var unused, var unused2, Command command) ->
-                    SESSION_HEADER_BYTES + CommandCodec.sizeOf(command);
-            case RaftCommand.ResolveWrite(var unused, var unused2) -> SESSION_HEADER_BYTES;
-            case RaftCommand.Batch(var parts) -> {
-                int size = 1 + Integer.BYTES;
-                for (RaftCommand.ClientCommand part : parts) {
-                    size += Integer.BYTES + sizeOf(part);
-                }
-                yield size;
-            }
-            case RaftCommand.Tick() -> 1;
-            case RaftCommand.MarkWatched() -> 1;
-            case RaftCommand.PinCommand pin -> PinCommandCodec.sizeOf(pin);
-            case RaftCommand.Split(var unused, Bytes key, Bytes descriptor) ->
-                    1 + Long.BYTES + CommandCodec.keySize(key) + descriptor.size();
-            case RaftCommand.Merge unused -> 2 + 3 * Long.BYTES;
-            case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
-            case RaftCommand.ExpireAttached(var attachments) ->
-                    1
-                            + Integer.BYTES
-                            + attachments.stream()
-                                    .mapToInt(each ->
-                                            CommandCodec.keySize(each.key())
-                                                    + each.leaseId().size())
-                                    .sum();
-            case RaftCommand.ExpireSessions unused -> 1 + Long.BYTES;
-            case RaftCommand.ComputeHash unused -> 1 + Long.BYTES;
-            case RaftCommand.RaiseVersionBase unused -> 1 + Long.BYTES;
-            case RaftCommand.ExpireAllSessions unused -> 1 + Long.BYTES;
-            case RaftCommand.RenewVersions(var keys) -> 1 + keysSize(keys);
-            case RaftCommand.InEpoch(var unused, RaftCommand command) ->
-                    1 + Long.BYTES + sizeOf(command);
-            case RaftCommand.ChangeRange(var bounds) -> 1 + bounds.encode().length;
-            case RaftCommand.InheritDeadlineOffsets(var offsets) -> 1 + offsets.encode().length;
-            case RaftCommand.Stamped(var unused, RaftCommand command) ->
-                    1 + Long.BYTES + sizeOf(command);
-            case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
-        };
-    }
+public static int sizeOf(RaftCommand entry) { return EntryWriter.sizeOf(entry, RaftCommandCodec::put); }
 
-    private static ByteBuffer put(ByteBuffer out, RaftCommand entry) {
-        return switch (entry) {
-            case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
-            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
-                    CommandCodec.put(
-                            putId(out.put(IDEMPOTENT_WRITE), id).putLong(nowMillis), command);
-            case RaftCommand.ResolveWrite(var id, long nowMillis) ->
-                    putId(out.put(RESOLVE_WRITE), id).putLong(nowMillis);
-            case RaftCommand.Batch(var parts) -> {
-                out.put(BATCH).putInt(parts.size());
-                parts.forEach(part -> put(out.putInt(sizeOf(part)), part));
-                yield out;
-            }
-            case RaftCommand.ExpireSessions(long beforeMillis) ->
-                    out.put(EXPIRE_SESSIONS).putLong(beforeMillis);
-            case RaftCommand.UpdateRegion(Bytes descriptor) ->
-                    out.put(UPDATE_REGION).put(descriptor.unsafeArray());
-            case RaftCommand.InEpoch(long version, RaftCommand command) ->
-                    put(out.put(IN_EPOCH).putLong(version), command);
-            case RaftCommand.ChangeRange(var bounds) -> out.put(CHANGE_RANGE).put(bounds.encode());
-            case RaftCommand.InheritDeadlineOffsets(var offsets) ->
-                    out.put(INHERIT_DEADLINE_OFFSETS).put(offsets.encode());
-            case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
-                    put(out.put(STAMPED).putLong(timeMillis), command);
-            case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
-            case RaftCommand.RaiseVersionBase(long base) ->
-                    out.put(RAISE_VERSION_BASE).putLong(base);
-            case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
-            case RaftCommand.Tick() -> out.put(TICK);
-            case RaftCommand.PinCommand pin -> PinCommandCodec.put(out, pin);
-            case RaftCommand.Split(var child, Bytes key, Bytes descriptor) ->
-                    CommandCodec.putKey(out.put(SPLIT).putLong(child.value()), key)
-                            .put(descriptor.unsafeArray());
-            case RaftCommand.Merge(var step, var source) ->
-                    out.put(MERGE)
-                            .put((byte) step.ordinal())
-                            .putLong(source.id().value())
-                            .putLong(source.version())
-                            .putLong(source.confVersion());
-            case RaftCommand.MarkWatched() -> out.put(MARK_WATCHED);
-            case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
-            case RaftCommand.ExpireAttached(var attachments) -> {
-                out.put(EXPIRE_ATTACHED).putInt(attachments.size());
-                attachments.forEach(each ->
-                        CommandCodec.putKey(out, each.key()).put(each.leaseId().unsafeArray()));
-                yield out;
-            }
-            case RaftCommand.ExpireAllSessions(long nowMillis) ->
-                    out.put(EXPIRE_ALL_SESSIONS).putLong(nowMillis);
-        };
-    }
+private static EntryWriter put(EntryWriter out, RaftCommand entry) {
+return switch (entry) {
+case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
+case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) -> CommandCodec.put(putId(out.u8(IDEMPOTENT_WRITE), id).u64(nowMillis), command);
+case RaftCommand.ResolveWrite(var id, long nowMillis) -> putId(out.u8(RESOLVE_WRITE), id).u64(nowMillis);
+case RaftCommand.Batch(var parts) -> out.u8(BATCH).list(parts, (to, part) -> to.sized(part, RaftCommandCodec::put));
+case RaftCommand.InEpoch(long version, RaftCommand command) -> put(out.u8(IN_EPOCH).u64(version), command);
+case RaftCommand.Stamped(long timeMillis, RaftCommand command) -> put(out.u8(STAMPED).u64(timeMillis), command);
+case RaftCommand.ExpireSessions(long before) -> out.u8(EXPIRE_SESSIONS).u64(before);
+case RaftCommand.ExpireAllSessions(long now) -> out.u8(EXPIRE_ALL_SESSIONS).u64(now);
+case RaftCommand.UpdateRegion(Bytes region) -> out.u8(UPDATE_REGION).raw(region);
+case RaftCommand.ChangeRange(var bounds) -> out.u8(CHANGE_RANGE).raw(Bytes.wrap(bounds.encode()));
+case RaftCommand.InheritDeadlineOffsets(var offsets) -> out.u8(INHERIT_DEADLINE_OFFSETS).raw(Bytes.wrap(offsets.encode()));
+case RaftCommand.ComputeHash(long checkId) -> out.u8(COMPUTE_HASH).u64(checkId);
+case RaftCommand.RaiseVersionBase(long base) -> out.u8(RAISE_VERSION_BASE).u64(base);
+case RaftCommand.RenewVersions(var keys) -> out.u8(RENEW_VERSIONS).list(keys, EntryWriter::key);
+case RaftCommand.Tick() -> out.u8(TICK);
+case RaftCommand.Cut(long timestamp, var range, var handles) -> out.u8(CUT).u64(timestamp).range(range).list(handles, RaftCommandCodec::putHandle);
+case RaftCommand.UpdatePin(long timestamp, String owner, long id, boolean release) -> out.u8(UPDATE_PIN).u64(timestamp).key(Bytes.utf8(owner)).u64(id).flag(release);
+case RaftCommand.Split(var child, Bytes key, Bytes descriptor) -> out.u8(SPLIT).u64(child.value()).key(key).raw(descriptor);
+case RaftCommand.Merge(var step, MergeSource(var id, long version, long confVersion)) -> out.u8(MERGE).u8(step.ordinal()).u64(id.value()).u64(version).u64(confVersion);
+case RaftCommand.MarkWatched() -> out.u8(MARK_WATCHED);
+case RaftCommand.Expire(var keys) -> out.u8(EXPIRE).list(keys, EntryWriter::key);
+case RaftCommand.ExpireAttached(var attachments) -> out.u8(EXPIRE_ATTACHED).list(attachments, (to, each) -> to.key(each.key()).raw(each.leaseId()));
+};}
 
-    static int keysSize(List<Bytes> keys) {
-        return Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
-    }
+private static void putHandle(EntryWriter out, SnapshotHandle handle) { out.key(Bytes.utf8(handle.owner())).u64(handle.id()).u64(handle.lifetimeMillis()).flag(handle.privileged()); }
 
-    static ByteBuffer putKeys(ByteBuffer out, List<Bytes> keys) {
-        out.putInt(keys.size());
-        keys.forEach(key -> CommandCodec.putKey(out, key));
-        return out;
-    }
 
-    private static ByteBuffer putId(ByteBuffer out, ClientRequestId id) {
-        return out.putLong(id.clientId())
-                .putLong(id.sessionStartMillis())
-                .putLong(id.sequence())
-                .putLong(id.lowestInFlight())
-                .putLong(id.owner());
+
+
+
+    private static EntryWriter putId(EntryWriter out, ClientRequestId id) {
+        return out.u64(id.clientId())
+                .u64(id.sessionStartMillis())
+                .u64(id.sequence())
+                .u64(id.lowestInFlight())
+                .u64(id.owner());
     }
 
     /**
@@ -234,7 +172,7 @@ public final class RaftCommandCodec {
     private static RaftCommand get(ByteBuffer in) {
         byte tag = in.get();
         return switch (tag) {
-            case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
+            case UPDATE_REGION -> new RaftCommand.UpdateRegion(getRest(in));
             case INHERIT_DEADLINE_OFFSETS ->
                     new RaftCommand.InheritDeadlineOffsets(DeadlineOffsets.decode(in));
             case CHANGE_RANGE -> new RaftCommand.ChangeRange(RegionBounds.decode(in));
@@ -252,11 +190,12 @@ public final class RaftCommandCodec {
             case SPLIT ->
                     new RaftCommand.Split(
                             new RegionId(in.getLong()),
-                            CommandCodec.getKey(in),
-                            CommandCodec.getRest(in));
+                            getKey(in),
+                            getRest(in));
             case MERGE -> getMerge(in);
             case TICK -> new RaftCommand.Tick();
-            case PinCommandCodec.CUT, PinCommandCodec.UPDATE_PIN -> PinCommandCodec.get(tag, in);
+            case CUT -> new RaftCommand.Cut(in.getLong(), CommandCodec.getRange(in), getList(in, SnapshotHandle.MAX_OPEN, RaftCommandCodec::getHandle));
+case UPDATE_PIN -> new RaftCommand.UpdatePin(in.getLong(), getOwner(in), in.getLong(), in.get() != 0);
             case MARK_WATCHED -> new RaftCommand.MarkWatched();
             case EXPIRE ->
                     new RaftCommand.Expire(
@@ -272,33 +211,20 @@ public final class RaftCommandCodec {
         };
     }
 
-    static <T> List<T> getList(ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
-        int count = in.getInt();
-        if (count < 0 || count > maxCount) {
-            throw new BufferUnderflowException();
-        }
-        List<T> elements = new ArrayList<>(count);
-        for (int i = 0; i < count; i++) {
-            elements.add(element.apply(in));
-        }
-        return elements;
-    }
+
 
     private static RaftCommand.ExpireAttached.Attachment getAttachment(ByteBuffer in) {
         return new RaftCommand.ExpireAttached.Attachment(
-                CommandCodec.getKey(in), CommandCodec.getLeaseId(in));
+                getKey(in), getLeaseId(in));
     }
 
-    private static RaftCommand getMerge(ByteBuffer in) {
-        RaftCommand.Merge.Step[] steps = RaftCommand.Merge.Step.values();
-        int step = Byte.toUnsignedInt(in.get());
-        if (step >= steps.length) {
-            throw new IllegalArgumentException("unknown merge step " + step);
-        }
-        return new RaftCommand.Merge(
-                steps[step],
-                new MergeSource(new RegionId(in.getLong()), in.getLong(), in.getLong()));
-    }
+private static SnapshotHandle getHandle(ByteBuffer in) { return new SnapshotHandle(getOwner(in), in.getLong(), in.getLong(), in.get() != 0); }
+
+private static String getOwner(ByteBuffer in) { return new String(getKey(in).unsafeArray(), StandardCharsets.UTF_8); }
+
+private static RaftCommand getMerge(ByteBuffer in) {
+return new RaftCommand.Merge(CommandCodec.getEnum(in, RaftCommand.Merge.Step.values(), "a merge step"), new MergeSource(new RegionId(in.getLong()), in.getLong(), in.getLong()));
+}
 
     private static RaftCommand getBatch(ByteBuffer in) {
         int count = in.getInt();

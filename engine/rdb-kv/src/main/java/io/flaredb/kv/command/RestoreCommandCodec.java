@@ -1,4 +1,8 @@
 package io.flaredb.kv.command;
+import static io.flaredb.kv.command.CommandCodec.unknownTag;
+import static io.flaredb.kv.command.CommandCodec.getAll;
+import static io.flaredb.kv.command.CommandCodec.getValue;
+import static io.flaredb.kv.command.CommandCodec.getKey;
 
 import io.flaredb.storage.RawEntry;
 import java.nio.ByteBuffer;
@@ -31,62 +35,22 @@ final class RestoreCommandCodec {
 
     private RestoreCommandCodec() {}
 
-    /** Returns the size of the encoding without its tag. */
-    static int sizeOf(Command.Restore command) {
-        return Long.BYTES
-                + 1
-                + switch (command.step()) {
-                    case RestoreStep.Close unused -> 2 * Long.BYTES;
-                    case RestoreStep.Begin unused -> Long.BYTES;
-                    case RestoreStep.LoadExtensions(var entries) ->
-                            entries.stream()
-                                    .mapToInt(each ->
-                                            2 * Integer.BYTES
-                                                    + each.key().size()
-                                                    + each.value().size())
-                                    .sum();
-                    case RestoreStep.Cancel() -> 0;
-                    case RestoreStep.Open() -> 0;
-                    case RestoreStep.Load(var entries) ->
-                            entries.stream().mapToInt(RestoreCommandCodec::entrySize).sum();
-                };
-    }
+    
 
-    private static int entrySize(RestoreStep.Entry entry) {
-        return CommandCodec.keySize(entry.key())
-                + 2 * Long.BYTES
-                + Integer.BYTES
-                + entry.value().size();
-    }
 
-    static ByteBuffer put(ByteBuffer out, Command.Restore command) {
-        out.put(RESTORE).putLong(command.attempt());
-        return switch (command.step()) {
-            case RestoreStep.Close(long backupId, long restoredAttempt) ->
-                    out.put(CLOSE).putLong(backupId).putLong(restoredAttempt);
-            case RestoreStep.Cancel() -> out.put(CANCEL);
-            case RestoreStep.Begin(long versionBase) -> out.put(BEGIN).putLong(versionBase);
-            case RestoreStep.Open() -> out.put(OPEN);
-            case RestoreStep.LoadExtensions(var entries) -> {
-                out.put(LOAD_EXTENSIONS);
-                for (RawEntry entry : entries) {
-                    CommandCodec.putValue(out, entry.key());
-                    CommandCodec.putValue(out, entry.value());
-                }
-                yield out;
-            }
-            case RestoreStep.Load(var entries) -> {
-                out.put(LOAD);
-                for (RestoreStep.Entry entry : entries) {
-                    CommandCodec.putKey(out, entry.key())
-                            .putLong(entry.version())
-                            .putLong(entry.ttlMillis());
-                    CommandCodec.putValue(out, entry.value());
-                }
-                yield out;
-            }
-        };
-    }
+
+static EntryWriter put(EntryWriter out, Command.Restore command) {
+out.u8(RESTORE).u64(command.attempt());
+return switch (command.step()) {
+case RestoreStep.Close(long backupId, long restoredAttempt) -> out.u8(CLOSE).u64(backupId).u64(restoredAttempt);
+case RestoreStep.Cancel() -> out.u8(CANCEL);
+case RestoreStep.Begin(long versionBase) -> out.u8(BEGIN).u64(versionBase);
+case RestoreStep.Open() -> out.u8(OPEN);
+case RestoreStep.Load(var entries) -> out.u8(LOAD).each(entries, RestoreCommandCodec::putEntry);
+case RestoreStep.LoadExtensions(var entries) -> out.u8(LOAD_EXTENSIONS).each(entries, (to, entry) -> to.value(entry.key()).value(entry.value()));
+};}
+
+private static void putEntry(EntryWriter out, RestoreStep.Entry entry) { out.key(entry.key()).u64(entry.version()).u64(entry.ttlMillis()).value(entry.value()); }
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command.Restore get(ByteBuffer in) {
@@ -98,35 +62,17 @@ final class RestoreCommandCodec {
                     case CLOSE -> new RestoreStep.Close(in.getLong(), in.getLong());
                     case CANCEL -> new RestoreStep.Cancel();
                     case BEGIN -> new RestoreStep.Begin(in.getLong());
-                    case LOAD -> getLoad(in);
-                    case LOAD_EXTENSIONS -> getLoadExtensions(in);
+                    case LOAD -> new RestoreStep.Load(getAll(in, RestoreCommandCodec::getEntry));
+                    case LOAD_EXTENSIONS -> new RestoreStep.LoadExtensions(getAll(in, RestoreCommandCodec::getExtensionEntry));
                     case OPEN -> new RestoreStep.Open();
                     default ->
-                            throw CommandCodec.unknownTag("a restore step in the Raft log", step);
+                            throw unknownTag("a restore step in the Raft log", step);
                 });
     }
 
-    private static RestoreStep getLoad(ByteBuffer in) {
-        List<RestoreStep.Entry> entries = new ArrayList<>();
-        while (in.hasRemaining()) {
-            entries.add(
-                    new RestoreStep.Entry(
-                            CommandCodec.getKey(in),
-                            in.getLong(),
-                            in.getLong(),
-                            CommandCodec.getBytes(in, in.getInt())));
-        }
-        return new RestoreStep.Load(entries);
-    }
 
-    private static RestoreStep getLoadExtensions(ByteBuffer in) {
-        List<RawEntry> entries = new ArrayList<>();
-        while (in.hasRemaining()) {
-            entries.add(
-                    new RawEntry(
-                            CommandCodec.getBytes(in, in.getInt()),
-                            CommandCodec.getBytes(in, in.getInt())));
-        }
-        return new RestoreStep.LoadExtensions(entries);
-    }
+
+private static RestoreStep.Entry getEntry(ByteBuffer in) { return new RestoreStep.Entry(getKey(in), in.getLong(), in.getLong(), getValue(in)); }
+
+private static RawEntry getExtensionEntry(ByteBuffer in) { return new RawEntry(getValue(in), getValue(in)); }
 }

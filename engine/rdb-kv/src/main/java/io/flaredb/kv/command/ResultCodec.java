@@ -1,4 +1,8 @@
 package io.flaredb.kv.command;
+import java.nio.BufferUnderflowException;
+import static io.flaredb.kv.command.CommandCodec.getLeaseId;
+import static io.flaredb.kv.command.CommandCodec.getAll;
+import static io.flaredb.kv.command.CommandCodec.getRest;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
@@ -105,37 +109,13 @@ public final class ResultCodec {
         };
     }
 
-    private static byte[] ofParts(CommandResult.Written written) {
-        List<Bytes> bounds =
-                written.parts().stream()
-                        .flatMap(part -> Stream.of(part.startInclusive(), part.endExclusive()))
-                        .toList();
-        ByteBuffer out =
-                ByteBuffer.allocate(
-                        2 + bounds.stream().mapToInt(bound -> Short.BYTES + bound.size()).sum());
-        out.put(PART_WRITTEN).put((byte) (written.fenced() ? 1 : 0));
-        bounds.forEach(bound -> out.putShort((short) bound.size()).put(bound.unsafeArray()));
-        return out.array();
-    }
+private static byte[] ofParts(CommandResult.Written written) {
+return EntryWriter.encode(written, (out, each) -> out.u8(PART_WRITTEN).flag(each.fenced()).each(each.parts(), EntryWriter::range));
+}
 
-    private static CommandResult.Written parts(byte[] stored) {
-        ByteBuffer in = ByteBuffer.wrap(stored).position(2);
-        List<KeyRange> parts = new ArrayList<>();
-        while (in.hasRemaining()) {
-            parts.add(new KeyRange(bound(in), bound(in)));
-        }
-        return new CommandResult.Written(parts, stored[1] != 0);
-    }
 
-    private static Bytes bound(ByteBuffer in) {
-        int size = in.remaining() < Short.BYTES ? -1 : in.getShort();
-        if (size < 0 || size > in.remaining()) {
-            throw corrupt();
-        }
-        byte[] bound = new byte[size];
-        in.get(bound);
-        return Bytes.wrap(bound);
-    }
+
+
 
     private static byte[] of(byte kind, Bytes bytes) {
         return ByteBuffer.allocate(1 + bytes.size()).put(kind).put(bytes.unsafeArray()).array();
@@ -152,86 +132,55 @@ public final class ResultCodec {
      *
      * @throws DataCorruptionException if the bytes are not a valid result
      */
-    public static CommandResult decode(byte[] stored) {
-        if (stored.length > 1 + Short.BYTES && stored[0] == PART_WRITTEN) {
-            return parts(stored);
-        }
-        if (stored.length > 0 && stored[0] == OPAQUE) {
-            return new CommandResult.Opaque(Bytes.wrap(stored).slice(1), Bytes.EMPTY);
-        }
-        if (stored.length > 1 && stored[0] == INCREMENT_FAILED) {
-            return new CommandResult.IncrementFailed(Bytes.wrap(stored).slice(1));
-        }
-        if (stored.length % Long.BYTES != 1) {
-            throw corrupt();
-        }
-        ByteBuffer in = ByteBuffer.wrap(stored);
-        byte kind = in.get();
-        List<Long> numbers = new ArrayList<>(in.remaining() / Long.BYTES);
-        while (in.remaining() >= Long.BYTES) {
-            numbers.add(in.getLong());
-        }
-        return switch (kind) {
-            case WRITTEN -> withoutNumbers(new CommandResult.Written(), numbers);
-            case SWAPPED -> new CommandResult.Swapped(only(numbers));
-            case CONFLICT -> new CommandResult.Conflict(only(numbers), null);
-            case BATCH_SWAPPED -> new CommandResult.BatchSwapped(numbers);
-            case BATCH_CONFLICT -> new CommandResult.BatchConflict(numbers);
-            case INCREMENTED -> {
-                if (numbers.size() != 2) {
-                    throw corrupt();
-                }
-                yield new CommandResult.Incremented(numbers.getFirst(), numbers.getLast());
-            }
-            case NOT_AN_INTEGER -> withoutNumbers(new CommandResult.NotAnInteger(), numbers);
-            case OVERFLOW -> new CommandResult.Overflow(only(numbers));
-            case LEASE_ENDED -> new CommandResult.LeaseEnded(leaseId(stored));
-            case LEASE_GRANTED -> new CommandResult.LeaseGranted(leaseId(stored));
-            case TOO_MANY_LEASES -> {
-                if (numbers.size() != 2) {
-                    throw corrupt();
-                }
-                yield new CommandResult.TooManyLeases(
-                        numbers.getFirst() != 0, numbers.getLast().intValue());
-            }
-            case LEASES_RENEWED -> new CommandResult.LeasesRenewed(numbers);
-            case LEASE_DENIED -> new CommandResult.LeaseDenied(leaseId(stored));
-            case PREPARED -> {
-                if (numbers.size() % 2 == 0) {
-                    throw corrupt();
-                }
-                int middle = numbers.size() / 2 + 1;
-                yield new CommandResult.Prepared(
-                        numbers.getFirst() != 0,
-                        numbers.subList(1, middle),
-                        numbers.subList(middle, numbers.size()));
-            }
-            case COMMITTED -> new CommandResult.Committed(only(numbers));
-            case ABORTED -> withoutNumbers(new CommandResult.Aborted(), numbers);
-            default -> throw corrupt();
-        };
-    }
+public static CommandResult decode(byte[] stored) {
+ByteBuffer in = ByteBuffer.wrap(stored);
+try {
+CommandResult result = get(in);
+if (in.hasRemaining()) { throw corrupt(); }
+return result;
+} catch (BufferUnderflowException e) { throw corrupt(); }
+}
 
-    private static CommandResult withoutNumbers(CommandResult result, List<Long> numbers) {
-        if (!numbers.isEmpty()) {
-            throw corrupt();
-        }
-        return result;
-    }
+private static CommandResult get(ByteBuffer in) {
+return switch (in.get()) {
+case WRITTEN -> new CommandResult.Written();
+case SWAPPED -> new CommandResult.Swapped(in.getLong());
+case CONFLICT -> new CommandResult.Conflict(in.getLong(), null);
+case BATCH_SWAPPED -> new CommandResult.BatchSwapped(getAll(in, ByteBuffer::getLong));
+case BATCH_CONFLICT -> new CommandResult.BatchConflict(getAll(in, ByteBuffer::getLong));
+case INCREMENTED -> new CommandResult.Incremented(in.getLong(), in.getLong());
+case NOT_AN_INTEGER -> new CommandResult.NotAnInteger();
+case OVERFLOW -> new CommandResult.Overflow(in.getLong());
+case LEASE_ENDED -> new CommandResult.LeaseEnded(getLeaseId(in));
+case LEASE_GRANTED -> new CommandResult.LeaseGranted(getLeaseId(in));
+case TOO_MANY_LEASES -> new CommandResult.TooManyLeases(in.getLong() != 0, (int) in.getLong());
+case LEASES_RENEWED -> new CommandResult.LeasesRenewed(getAll(in, ByteBuffer::getLong));
+case LEASE_DENIED -> new CommandResult.LeaseDenied(getLeaseId(in));
+case PART_WRITTEN -> {
+boolean fenced = in.get() != 0;
+yield new CommandResult.Written(getAll(requireMore(in), CommandCodec::getRange), fenced);
+}
+case PREPARED -> {
+boolean matched = in.getLong() != 0;
+List<Long> versions = getAll(in, ByteBuffer::getLong);
+if (versions.size() % 2 != 0) { throw corrupt(); }
+int middle = versions.size() / 2;
+yield new CommandResult.Prepared(matched, versions.subList(0, middle), versions.subList(middle, versions.size()));
+}
+case COMMITTED -> new CommandResult.Committed(in.getLong());
+case ABORTED -> new CommandResult.Aborted();
+case OPAQUE -> new CommandResult.Opaque(getRest(in), Bytes.EMPTY);
+case INCREMENT_FAILED -> new CommandResult.IncrementFailed(getRest(requireMore(in)));
+default -> throw corrupt();
+};}
 
-    private static Bytes leaseId(byte[] stored) {
-        if (stored.length != 1 + ExpiryLimits.LEASE_ID_BYTES) {
-            throw corrupt();
-        }
-        return Bytes.wrap(Arrays.copyOfRange(stored, 1, stored.length));
-    }
+private static ByteBuffer requireMore(ByteBuffer in) { if (!in.hasRemaining()) { throw corrupt(); } return in; }
 
-    private static long only(List<Long> numbers) {
-        if (numbers.size() != 1) {
-            throw corrupt();
-        }
-        return numbers.getFirst();
-    }
+
+
+
+
+
 
     public static DataCorruptionException corrupt() {
         return new DataCorruptionException("a deduplication record is truncated or corrupt", null);

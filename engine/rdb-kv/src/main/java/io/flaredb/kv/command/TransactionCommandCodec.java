@@ -1,4 +1,8 @@
 package io.flaredb.kv.command;
+import static io.flaredb.kv.command.CommandCodec.getFlag;
+import static io.flaredb.kv.command.CommandCodec.getList;
+import static io.flaredb.kv.command.CommandCodec.getRest;
+import static io.flaredb.kv.command.CommandCodec.getKey;
 
 import io.flaredb.bytes.Bytes;
 import java.nio.ByteBuffer;
@@ -24,57 +28,27 @@ final class TransactionCommandCodec {
     static final byte FINISH = 52;
     static final byte DELETE_COMMIT_RECORDS = 53;
 
-    private static final int ID_BYTES = 2 * Long.BYTES;
+
 
     private TransactionCommandCodec() {}
 
-    /** Returns the size without the tag. */
-    static int sizeOf(Command.TransactionCommand command) {
-        return switch (command) {
-            case Command.Prepare(var unused, Bytes anchor, var batch, var ranges, var unused2) ->
-                    ID_BYTES
-                            + CommandCodec.keySize(anchor)
-                            + CommandCodec.stepsSize(batch.steps())
-                            + Integer.BYTES
-                            + ranges.stream().mapToInt(CommandCodec::rangeSize).sum()
-                            + 1;
-            case Command.Decide(var unused, var result, var participants) ->
-                    ID_BYTES
-                            + RaftCommandCodec.keysSize(participants)
-                            + ResultCodec.encode(result).length;
-            case Command.Finish unused -> ID_BYTES + 1;
-            case Command.DeleteCommitRecords(var ids) -> Integer.BYTES + ids.size() * ID_BYTES;
-        };
-    }
+    
 
-    static ByteBuffer put(ByteBuffer out, Command.TransactionCommand command) {
-        return switch (command) {
-            case Command.Prepare prepare -> {
-                CommandCodec.putKey(putId(out.put(PREPARE), prepare.id()), prepare.anchor());
-                CommandCodec.putSteps(out, prepare.batch().steps()).putInt(prepare.ranges().size());
-                prepare.ranges().forEach(range -> CommandCodec.putRange(out, range));
-                yield putFlag(out, prepare.reportsVersions());
-            }
-            case Command.Decide(UUID id, var result, var participants) ->
-                    RaftCommandCodec.putKeys(putId(out.put(DECIDE), id), participants)
-                            .put(ResultCodec.encode(result));
-            case Command.Finish(UUID id, boolean commit) ->
-                    putFlag(putId(out.put(FINISH), id), commit);
-            case Command.DeleteCommitRecords(var ids) -> {
-                out.put(DELETE_COMMIT_RECORDS).putInt(ids.size());
-                ids.forEach(id -> putId(out, id));
-                yield out;
-            }
-        };
-    }
+static EntryWriter put(EntryWriter out, Command.TransactionCommand command) {
+return switch (command) {
+case Command.Prepare prepare -> putId(out.u8(PREPARE), prepare.id()).key(prepare.anchor()).list(prepare.batch().steps(), CommandCodec::putStep).list(prepare.ranges(), EntryWriter::range).flag(prepare.reportsVersions());
+case Command.Decide(UUID id, var result, var participants) -> putId(out.u8(DECIDE), id).list(participants, EntryWriter::key).raw(Bytes.wrap(ResultCodec.encode(result)));
+case Command.Finish(UUID id, boolean commit) -> putId(out.u8(FINISH), id).flag(commit);
+case Command.DeleteCommitRecords(var ids) -> out.u8(DELETE_COMMIT_RECORDS).list(ids, TransactionCommandCodec::putId);
+};}
 
     static Command get(byte tag, ByteBuffer in) {
         return switch (tag) {
             case PREPARE ->
                     new Command.Prepare(
                             getId(in),
-                            CommandCodec.getKey(in),
-                            new Command.CasBatch(CommandCodec.getSteps(in)),
+                            getKey(in),
+                            new Command.CasBatch(getList(in, CommandCodec::getStep)),
                             getList(in, CommandCodec::getRange),
                             getFlag(in));
             case DECIDE -> {
@@ -82,7 +56,7 @@ final class TransactionCommandCodec {
                 List<Bytes> participants = getList(in, CommandCodec::getKey);
                 yield new Command.Decide(
                         id,
-                        ResultCodec.decode(CommandCodec.getRest(in).unsafeArray()),
+                        ResultCodec.decode(getRest(in).unsafeArray()),
                         participants);
             }
             case FINISH -> new Command.Finish(getId(in), getFlag(in));
@@ -92,27 +66,15 @@ final class TransactionCommandCodec {
         };
     }
 
-    private static <T> List<T> getList(ByteBuffer in, Function<ByteBuffer, T> element) {
-        return RaftCommandCodec.getList(in, in.remaining(), element);
-    }
 
-    private static ByteBuffer putId(ByteBuffer out, UUID id) {
-        return out.putLong(id.getMostSignificantBits()).putLong(id.getLeastSignificantBits());
-    }
+
+private static EntryWriter putId(EntryWriter out, UUID id) { return out.u64(id.getMostSignificantBits()).u64(id.getLeastSignificantBits()); }
 
     private static UUID getId(ByteBuffer in) {
         return new UUID(in.getLong(), in.getLong());
     }
 
-    private static ByteBuffer putFlag(ByteBuffer out, boolean flag) {
-        return out.put((byte) (flag ? 1 : 0));
-    }
 
-    private static boolean getFlag(ByteBuffer in) {
-        byte flag = in.get();
-        if (flag != 0 && flag != 1) {
-            throw new IllegalArgumentException("a flag is " + flag);
-        }
-        return flag == 1;
-    }
+
+
 }

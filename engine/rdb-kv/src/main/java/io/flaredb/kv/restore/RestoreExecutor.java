@@ -15,12 +15,9 @@ import java.util.List;
  * Executes the restore commands of one storage batch. It ignores duplicates and the steps of
  * superseded attempts. Confined to the apply thread.
  */
-public final class RestoreExecutor {
-    private final StorageBatch batch;
+public record RestoreExecutor(StorageBatch batch) {
 
-    public RestoreExecutor(StorageBatch batch) {
-        this.batch = batch;
-    }
+
 
     public void execute(Command.Restore command) {
         RestorePhase phase = RestorePhase.of(batch);

@@ -40,24 +40,15 @@ public record Footprint(
     }
 
     public static Footprint of(Command command) {
-        return switch (command) {
+        if (!(command instanceof Command.CasAccess access)) { return NONE; }
+return switch (access) {
             case Command.CasWrite write -> writing(write.key());
             case Command.CompareAndDelete delete -> writing(delete.key());
             case Command.CasDelete delete -> writing(delete.key());
             case Command.CasBatch batch -> ofSteps(batch.steps(), List.of());
             case Command.Prepare prepare -> ofSteps(prepare.batch().steps(), prepare.ranges());
             case Command.CasDeleteRange delete -> ofRange(delete.range(), true);
-            case Command.RawPut unused -> NONE;
-            case Command.RawDelete unused -> NONE;
-            case Command.Restore unused -> NONE;
-            case Command.Extension unused -> NONE;
-            case Command.RawPutAll unused -> NONE;
-            case Command.RawDeleteRange unused -> NONE;
-            case Command.LeaseCommand unused -> NONE;
-            case Command.RejectEndedLease unused -> NONE;
-            case Command.Decide unused -> NONE;
-            case Command.Finish unused -> NONE;
-            case Command.DeleteCommitRecords unused -> NONE;
+            
         };
     }
 

@@ -1,4 +1,5 @@
 package io.flaredb.kv.apply;
+import io.flaredb.kv.command.RaftCommand;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -146,7 +147,7 @@ class VersionRulesTest {
                     requests.expireIdle(before);
                     replicas.append(
                             (batch, index) -> {
-                                batch.beginEntry(index).expireSessions(before);
+                                batch.beginEntry(index).execute(new RaftCommand.ExpireSessions(before));
                                 return "";
                             },
                             "");

@@ -1,4 +1,5 @@
 package io.flaredb.kv.session;
+import io.flaredb.kv.command.RaftCommand;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -63,7 +64,7 @@ class IdempotentWritesTest extends StateMachineFixture {
 
     private void expireIdle(long beforeMillis) {
         try (ApplyBatch batch = machine(engine).newBatch()) {
-            batch.beginEntry(++index).expireSessions(beforeMillis);
+            batch.beginEntry(++index).execute(new RaftCommand.ExpireSessions(beforeMillis));
             batch.commit();
         }
     }

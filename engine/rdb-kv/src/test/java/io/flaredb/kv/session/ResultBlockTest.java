@@ -1,4 +1,5 @@
 package io.flaredb.kv.session;
+import io.flaredb.kv.command.RaftCommand;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -227,7 +228,7 @@ class ResultBlockTest extends StateMachineFixture {
                 batch.beginEntry(i + 1).apply(log.get(i).id(), 5_000, log.get(i).command());
             }
             batch.beginEntry(101)
-                    .expireSessions(Long.MAX_VALUE); // includes the results recorded in this batch
+                    .execute(new RaftCommand.ExpireSessions(Long.MAX_VALUE)); // includes the results recorded in this batch
             batch.commit();
         }
         engine.replicas().flush();

@@ -1,4 +1,5 @@
 package io.flaredb.kv.session;
+import io.flaredb.kv.command.RaftCommand;
 
 import static io.flaredb.kv.command.ClientRequestId.NO_OWNER;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -51,7 +52,7 @@ class SessionOwnersTest extends StateMachineFixture {
     private void expireIdle(long beforeMillis) {
         var unused =
                 inEntry(batch -> {
-                    batch.expireSessions(beforeMillis);
+                    batch.execute(new RaftCommand.ExpireSessions(beforeMillis));
                     return true;
                 });
     }

@@ -212,8 +212,7 @@ public final class CasEvaluator {
                                 nextVersion(write.key(), current.get(i).version());
                         case CasStep.Increment add ->
                                 nextVersion(add.key(), current.get(i).version());
-                        case CasStep.Delete unused -> 0L;
-                        case CasStep.Remove unused -> 0L;
+                        case CasStep.Deletion deletion -> 0L;
                         case CasStep.Check check -> check.expectedVersion();
                     });
         }
@@ -333,22 +332,19 @@ public final class CasEvaluator {
     private void addIndexChanges(WriteSet writes) {
         for (ExpiryUpdate update : expiryUpdates) {
             switch (update) {
-                case ExpiryUpdate.KeyChanged(Bytes key, var unused, KeyExpiry after) ->
-                        writes.add(
-                                new Mutation(
-                                        ColumnFamily.EXPIRY,
-                                        key,
-                                        after == null
-                                                ? null
-                                                : CasRecord.encodeIndexEntry(
-                                                        toStored.expiry(key, after))));
+                case ExpiryUpdate.KeyChanged changed -> addIndexChange(writes, changed.key(), changed.after());
                 case ExpiryUpdate.RangeDeleted(KeyRange range) ->
                         writes.add(new RangeDeletion(ColumnFamily.EXPIRY, range));
             }
         }
     }
 
-    private long write(
+    private void addIndexChange(WriteSet writes, Bytes key, @Nullable KeyExpiry next) {
+byte[] entry = next == null ? null : CasRecord.encodeIndexEntry(toStored.expiry(key, next));
+writes.add(new Mutation(ColumnFamily.EXPIRY, key, entry));
+}
+
+private long write(
             Bytes key, CasHeader current, long version, Bytes value, ExpiryChange change) {
         KeyExpiry expiry = current.expiry();
         if (!(change instanceof ExpiryChange.Keep)) {

@@ -22,7 +22,10 @@ public sealed interface CasStep {
         long expectedVersion();
     }
 
-    /** A step that writes a value. */
+    /** A step that deletes its key. */
+sealed interface Deletion extends CasStep {}
+
+/** A step that writes a value. */
     sealed interface Write extends CasStep {
         Bytes value();
     }
@@ -51,10 +54,10 @@ public sealed interface CasStep {
     }
 
     /** Deletes the key if it exists. */
-    record Delete(Bytes key, long expectedVersion) implements Conditional {}
+    record Delete(Bytes key, long expectedVersion) implements Conditional, Deletion {}
 
     /** Deletes the key regardless of its version. */
-    record Remove(Bytes key) implements CasStep {}
+    record Remove(Bytes key) implements Deletion {}
 
     /** Only checks the version. */
     record Check(Bytes key, long expectedVersion) implements Conditional {}

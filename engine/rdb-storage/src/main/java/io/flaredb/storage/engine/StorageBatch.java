@@ -311,13 +311,7 @@ public final class StorageBatch implements AutoCloseable {
     public CasBatchOutcome evaluate(List<CasStep> steps) {
         checkOpen();
         for (CasStep step : steps) {
-            switch (step) {
-                case CasStep.Write write -> checkEntry(write.key(), write.value());
-                case CasStep.Increment unused -> checkKey(step.key());
-                case CasStep.Delete unused -> checkKey(step.key());
-                case CasStep.Remove unused -> checkKey(step.key());
-                case CasStep.Check unused -> checkKey(step.key());
-            }
+            checkEntry(step.key(), step instanceof CasStep.Write write ? write.value() : Bytes.EMPTY);
         }
         return cas.evaluate(steps);
     }

@@ -141,15 +141,8 @@ public final class ResponseMapper {
             case CommandResult.Overflow(long currentValue) ->
                     response.setOverflow(
                             IntegerOverflow.newBuilder().setCurrentValue(currentValue));
-            case CommandResult.Written unused -> throw reusedRequestId(result);
-            case CommandResult.Swapped unused -> throw reusedRequestId(result);
-            case CommandResult.Conflict unused -> throw reusedRequestId(result);
-            case CommandResult.BatchSwapped unused -> throw reusedRequestId(result);
-            case CommandResult.BatchConflict unused -> throw reusedRequestId(result);
-            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
-            case CommandResult.Opaque unused -> throw reusedRequestId(result);
-            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
+default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -177,16 +170,8 @@ public final class ResponseMapper {
             case CommandResult.Conflict conflict ->
                     response.setConflict(
                             conflict(hasCapacity ? conflict : conflict.withoutValue(), wantValue));
-            case CommandResult.Written unused -> throw reusedRequestId(result);
-            case CommandResult.BatchSwapped unused -> throw reusedRequestId(result);
-            case CommandResult.BatchConflict unused -> throw reusedRequestId(result);
-            case CommandResult.Incremented unused -> throw reusedRequestId(result);
-            case CommandResult.NotAnInteger() -> throw reusedRequestId(result);
-            case CommandResult.Overflow unused -> throw reusedRequestId(result);
-            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
-            case CommandResult.Opaque unused -> throw reusedRequestId(result);
-            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
+default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -198,16 +183,8 @@ public final class ResponseMapper {
                     response.setSwapped(CasBatchVersions.newBuilder().addAllVersions(versions));
             case CommandResult.BatchConflict(var versions) ->
                     response.setConflict(CasBatchVersions.newBuilder().addAllVersions(versions));
-            case CommandResult.Written unused -> throw reusedRequestId(result);
-            case CommandResult.Swapped unused -> throw reusedRequestId(result);
-            case CommandResult.Conflict unused -> throw reusedRequestId(result);
-            case CommandResult.Incremented unused -> throw reusedRequestId(result);
-            case CommandResult.NotAnInteger() -> throw reusedRequestId(result);
-            case CommandResult.Overflow unused -> throw reusedRequestId(result);
-            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
-            case CommandResult.Opaque unused -> throw reusedRequestId(result);
-            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
+default -> throw reusedRequestId(result);
         }
         return response.build();
     }

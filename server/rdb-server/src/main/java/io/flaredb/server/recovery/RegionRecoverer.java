@@ -214,33 +214,14 @@ public final class RegionRecoverer {
                 commands.stream().map(RaftCommandCodec::encode).toList());
     }
 
-    private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
-        return switch (entry) {
-            case RaftCommand.Write write -> casKeysWrittenBy(write.command());
-            case RaftCommand.IdempotentWrite write -> casKeysWrittenBy(write.command());
-            case RaftCommand.Batch(var parts) ->
-                    parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
-            case RaftCommand.Stamped stamped -> casKeysWrittenBy(stamped.command());
-            case RaftCommand.InEpoch inEpoch -> casKeysWrittenBy(inEpoch.command());
-            case RaftCommand.RenewVersions(var keys) -> keys.stream();
-            case RaftCommand.ResolveWrite unused -> Stream.empty();
-            case RaftCommand.Tick() -> Stream.empty();
-            case RaftCommand.PinCommand unused -> Stream.empty();
-            case RaftCommand.Expire unused -> Stream.empty();
-            case RaftCommand.ExpireAttached unused -> Stream.empty();
-            case RaftCommand.ExpireSessions unused -> Stream.empty();
-            case RaftCommand.ExpireAllSessions unused -> Stream.empty();
-            case RaftCommand.RaiseVersionBase unused -> Stream.empty();
-            case RaftCommand.MarkWatched() -> Stream.empty();
-            case RaftCommand.UpdateRegion unused -> Stream.empty();
-            case RaftCommand.ChangeRange unused -> Stream.empty();
-            case RaftCommand.InheritDeadlineOffsets unused -> Stream.empty();
-            case RaftCommand.RangeChange unused -> Stream.empty();
-            case RaftCommand.ComputeHash unused -> Stream.empty();
-        };
-    }
+private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
+RaftCommand command = entry.unwrapped();
+if (command instanceof RaftCommand.Batch(var parts)) { return parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy); }
+if (command instanceof RaftCommand.RenewVersions(var keys)) { return keys.stream(); }
+return command instanceof RaftCommand.ClientWrite write && write.command() instanceof Command.CasAccess access ? casKeysWrittenBy(access) : Stream.empty();
+}
 
-    private static Stream<Bytes> casKeysWrittenBy(Command command) {
+    private static Stream<Bytes> casKeysWrittenBy(Command.CasAccess command) {
         return switch (command) {
             case Command.CasWrite write -> Stream.of(write.key());
             case Command.CasBatch(var steps) ->
@@ -248,18 +229,9 @@ public final class RegionRecoverer {
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete unused -> Stream.empty();
             case Command.CasDelete unused -> Stream.empty();
-            case Command.Decide unused -> Stream.empty();
-            case Command.Finish unused -> Stream.empty();
-            case Command.DeleteCommitRecords unused -> Stream.empty();
-            case Command.RejectEndedLease unused -> Stream.empty();
-            case Command.LeaseCommand unused -> Stream.empty();
+            
             case Command.CasDeleteRange unused -> Stream.empty();
-            case Command.RawPut unused -> Stream.empty();
-            case Command.RawPutAll unused -> Stream.empty();
-            case Command.RawDelete unused -> Stream.empty();
-            case Command.Restore unused -> Stream.empty();
-            case Command.Extension unused -> Stream.empty();
-            case Command.RawDeleteRange unused -> Stream.empty();
+            
         };
     }
 
