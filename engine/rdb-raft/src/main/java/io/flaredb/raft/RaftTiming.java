@@ -7,7 +7,8 @@ import java.time.Duration;
  * timeout.
  *
  * @param electionTimeout the minimum time without a message from the leader before a follower
- *     starts an election; 100 ms to 60 s. Use at least 5 s for a hundred groups
+ *     starts an election; 100 ms to 60 s. The heartbeats of an idle store are inversely
+ *     proportional to it
  * @param electionSpread the maximum random delay added to the timeout to avoid split votes; 50 ms
  *     to 60 s
  */

@@ -1,5 +1,6 @@
 package io.flaredb.pd;
 
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -31,7 +32,7 @@ public record PdOptions(
         Duration regionMergeDelay) {
 
     /** Longer than the interval between a store's heartbeats. */
-    public static final Duration MIN_STORE_DOWN_TIME = Duration.ofSeconds(3);
+    public static final Duration MIN_STORE_DOWN_TIME = HeartbeatLimits.MAX_GAP.plusSeconds(1);
 
     public static final long MIN_REGION_MAX_SIZE = 64L << 10;
     public static final long MAX_REGION_MAX_SIZE = 1L << 40;

@@ -122,26 +122,24 @@ public final class ApplyBatch implements AutoCloseable {
     }
 
     /** Executes a command that has no result. */
-public void execute(RaftCommand.Maintenance command) {
-switch (command) {
-case RaftCommand.ExpireSessions(long beforeMillis) -> delta().expireIdle(beforeMillis);
-case RaftCommand.ExpireAllSessions(long nowMillis) -> delta().expireAll(nowMillis);
-case RaftCommand.RaiseVersionBase(long base) -> storage.raiseVersionBase(base);
-case RaftCommand.Tick() -> {}
-case RaftCommand.Expire(var keys) -> keys.forEach(key -> executor.expireIfDue(index, key));
-case RaftCommand.ExpireAttached(var attachments) -> attachments.forEach(each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
-}}
-
-    
+    public void execute(RaftCommand.Maintenance command) {
+        switch (command) {
+            case RaftCommand.ExpireSessions(long beforeMillis) -> delta().expireIdle(beforeMillis);
+            case RaftCommand.ExpireAllSessions(long nowMillis) -> delta().expireAll(nowMillis);
+            case RaftCommand.RaiseVersionBase(long base) -> storage.raiseVersionBase(base);
+            case RaftCommand.Tick() -> {}
+            case RaftCommand.Expire(var keys) ->
+                    keys.forEach(key -> executor.expireIfDue(index, key));
+            case RaftCommand.ExpireAttached(var attachments) ->
+                    attachments.forEach(
+                            each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
+        }
+    }
 
     /** Applies a timestamp. The region time never decreases. */
     void advanceRegionTime(long regionTimeMillis) {
         storage.raise(RegionVariable.REGION_TIME, regionTimeMillis);
     }
-
-    
-
-    
 
     /** Executes {@link RaftCommand.MarkWatched}. Changes are collected from the next batch on. */
     void markWatched() {
@@ -193,8 +191,6 @@ case RaftCommand.ExpireAttached(var attachments) -> attachments.forEach(each -> 
         return storage.variable(RegionVariable.WATCHED) != 0;
     }
 
-    
-
     /** Writes a CAS key's current value again, if the key exists. The key keeps its expiry. */
     void renewVersion(Bytes key) {
         CasValue current = storage.getVersioned(key);
@@ -207,7 +203,8 @@ case RaftCommand.ExpireAttached(var attachments) -> attachments.forEach(each -> 
     void prefetch(List<RaftCommand.ClientCommand> parts) {
         List<Bytes> keys = new ArrayList<>(parts.size());
         for (RaftCommand.ClientCommand part : parts) {
-            if (part instanceof RaftCommand.IdempotentWrite write && write.command() instanceof Command.CompareAndSwap swap) {
+            if (part instanceof RaftCommand.IdempotentWrite write
+                    && write.command() instanceof Command.CompareAndSwap swap) {
                 keys.add(swap.key());
             }
         }

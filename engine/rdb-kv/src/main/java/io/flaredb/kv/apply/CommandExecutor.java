@@ -377,7 +377,7 @@ final class CommandExecutor {
                 case CasStep.Increment add ->
                         increment(index, add.key(), add.delta(), add.expiry());
                 case CasStep.Deletion deletion -> delete(index, deletion.key());
-case CasStep.Check unused -> {}
+                case CasStep.Check unused -> {}
             }
         }
     }

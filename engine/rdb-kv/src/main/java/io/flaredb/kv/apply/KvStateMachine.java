@@ -216,7 +216,10 @@ public final class KvStateMachine {
      * different time on each store.
      */
     private ApplyResult applyFrozen(CommittedEntry entry, AdminHandler admin) {
-        return entry.command() instanceof RaftCommand.Stamped stamped && stamped.command() instanceof RaftCommand.InEpoch(long version, RaftCommand.Merge merge)
+        return entry.command() instanceof RaftCommand.Stamped stamped
+                        && stamped.command()
+                                instanceof
+                                RaftCommand.InEpoch(long version, RaftCommand.Merge merge)
                         && merge.step() == RaftCommand.Merge.Step.RELEASE
                         && version == bounds().version()
                         && version == merge.source().version()
@@ -278,9 +281,12 @@ public final class KvStateMachine {
                     results.add(new ApplyResult.WrongRange());
                     continue;
                 }
-                switch (unstamped instanceof RaftCommand.InEpoch inEpoch ? inEpoch.command() : unstamped) {
-case RaftCommand.Wrapper wrapper -> throw new IllegalArgumentException("an entry is wrapped twice");
-case RaftCommand.ClientCommand command ->
+                switch (unstamped instanceof RaftCommand.InEpoch inEpoch
+                        ? inEpoch.command()
+                        : unstamped) {
+                    case RaftCommand.Wrapper wrapper ->
+                            throw new IllegalArgumentException("an entry is wrapped twice");
+                    case RaftCommand.ClientCommand command ->
                             results.add(
                                     applyCommand(batch.beginEntry(entry.index()), command, budget));
                     case RaftCommand.Batch(var parts) -> {
@@ -292,10 +298,10 @@ case RaftCommand.ClientCommand command ->
                         results.add(new ApplyResult.Batch(partResults));
                     }
                     case RaftCommand.Maintenance command -> {
-batch.beginEntry(entry.index()).execute(command);
-results.add(DONE);
-}
-case RaftCommand.PinCommand command -> {
+                        batch.beginEntry(entry.index()).execute(command);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.PinCommand command -> {
                         batch.beginEntry(entry.index());
                         if (command instanceof RaftCommand.Cut) {
                             batch.raiseCutTimestamp(command.timestamp());

@@ -26,18 +26,22 @@ import org.jspecify.annotations.Nullable;
  */
 public sealed interface Command {
     /** Returns false if this command only deletes or checks keys, which a full disk permits. */
-default boolean addsData() {
-return switch (this) {
-case SingleKey single -> single instanceof CasWrite || single instanceof RawPut;
-case RangeCommand deletion -> false;
-case RawPutAll puts -> true;
-case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
-case Restore restore -> restore.step() instanceof RestoreStep.Load || restore.step() instanceof RestoreStep.LoadExtensions;
-case Extension extension -> extension.kind() == Extension.Kind.WRITE;
-case LeaseCommand lease -> lease instanceof GrantLease;
-case TransactionCommand command -> command instanceof Prepare prepare && prepare.batch().addsData();
-case RejectEndedLease unused -> false;
-};}
+    default boolean addsData() {
+        return switch (this) {
+            case SingleKey single -> single instanceof CasWrite || single instanceof RawPut;
+            case RangeCommand deletion -> false;
+            case RawPutAll puts -> true;
+            case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
+            case Restore restore ->
+                    restore.step() instanceof RestoreStep.Load
+                            || restore.step() instanceof RestoreStep.LoadExtensions;
+            case Extension extension -> extension.kind() == Extension.Kind.WRITE;
+            case LeaseCommand lease -> lease instanceof GrantLease;
+            case TransactionCommand command ->
+                    command instanceof Prepare prepare && prepare.batch().addsData();
+            case RejectEndedLease unused -> false;
+        };
+    }
 
     /**
      * Returns the individual keys that this command accesses, or the IDs of the leases that it
@@ -88,9 +92,9 @@ case RejectEndedLease unused -> false;
     }
 
     /** A command that names CAS keys, so that the locks of transactions apply to it. */
-sealed interface CasAccess extends Command {}
+    sealed interface CasAccess extends Command {}
 
-/** A command that accesses one key. */
+    /** A command that accesses one key. */
     sealed interface SingleKey extends Command {
         Bytes key();
 

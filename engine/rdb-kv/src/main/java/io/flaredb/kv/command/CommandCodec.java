@@ -1,10 +1,8 @@
 package io.flaredb.kv.command;
-import java.util.function.Function;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -14,6 +12,7 @@ import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 
 /**
  * Encodes and decodes a {@link Command} within a Raft log entry. All numbers are big-endian. A last
@@ -74,32 +73,42 @@ final class CommandCodec {
     private static final byte EXPIRY_ATTACH = 3;
     private static final byte EXPIRY_AFTER_IF_CREATED = 4;
 
-
-
     private CommandCodec() {}
 
-
-
-static EntryWriter put(EntryWriter out, Command command) {
-return switch (command) {
-case Command.RawPut(Bytes key, Bytes value) -> out.u8(RAW_PUT).key(key).raw(value);
-case Command.RawDelete(Bytes key) -> out.u8(RAW_DELETE).raw(key);
-case Command.RawPutAll(var entries) -> out.u8(RAW_PUT_ALL).list(entries, (to, entry) -> to.key(entry.key()).value(entry.value()));
-case Command.RawDeleteRange(KeyRange range) -> out.u8(RAW_DELETE_RANGE).range(range);
-case Command.CasPut(Bytes key, Bytes value, var expiry) -> putExpiry(out.u8(CAS_PUT), expiry).key(key).raw(value);
-case Command.CasIncrement(Bytes key, long delta, var expiry) -> putExpiry(out.u8(CAS_INCREMENT), expiry).u64(delta).raw(key);
-case Command.CompareAndSwap(Bytes key, long expected, Bytes value, var expiry) -> putExpiry(out.u8(COMPARE_AND_SWAP), expiry).u64(expected).key(key).raw(value);
-case Command.CompareAndDelete(Bytes key, long expected) -> out.u8(COMPARE_AND_DELETE).u64(expected).raw(key);
-case Command.CasDelete(Bytes key) -> out.u8(CAS_DELETE).raw(key);
-case Command.CasExpire(Bytes key, var expiry) -> putExpiry(out.u8(CAS_EXPIRE), expiry).raw(key);
-case Command.CasBatch(var steps) -> out.u8(CAS_BATCH).list(steps, CommandCodec::putStep);
-case Command.CasDeleteRange(KeyRange range) -> out.u8(CAS_DELETE_RANGE).range(range);
-case Command.RejectEndedLease(Bytes leaseId) -> out.u8(REJECT_ENDED_LEASE).raw(leaseId);
-case Command.Extension(var namespace, var kind, boolean needsStamp, Bytes payload) -> out.u8(EXTENSION).u8(kind.ordinal()).flag(needsStamp).key(namespace.prefix()).raw(payload);
-case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
-case Command.TransactionCommand step -> TransactionCommandCodec.put(out, step);
-case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
-};}
+    static EntryWriter put(EntryWriter out, Command command) {
+        return switch (command) {
+            case Command.RawPut(Bytes key, Bytes value) -> out.u8(RAW_PUT).key(key).raw(value);
+            case Command.RawDelete(Bytes key) -> out.u8(RAW_DELETE).raw(key);
+            case Command.RawPutAll(var entries) ->
+                    out.u8(RAW_PUT_ALL)
+                            .list(entries, (to, entry) -> to.key(entry.key()).value(entry.value()));
+            case Command.RawDeleteRange(KeyRange range) -> out.u8(RAW_DELETE_RANGE).range(range);
+            case Command.CasPut(Bytes key, Bytes value, var expiry) ->
+                    putExpiry(out.u8(CAS_PUT), expiry).key(key).raw(value);
+            case Command.CasIncrement(Bytes key, long delta, var expiry) ->
+                    putExpiry(out.u8(CAS_INCREMENT), expiry).u64(delta).raw(key);
+            case Command.CompareAndSwap(Bytes key, long expected, Bytes value, var expiry) ->
+                    putExpiry(out.u8(COMPARE_AND_SWAP), expiry).u64(expected).key(key).raw(value);
+            case Command.CompareAndDelete(Bytes key, long expected) ->
+                    out.u8(COMPARE_AND_DELETE).u64(expected).raw(key);
+            case Command.CasDelete(Bytes key) -> out.u8(CAS_DELETE).raw(key);
+            case Command.CasExpire(Bytes key, var expiry) ->
+                    putExpiry(out.u8(CAS_EXPIRE), expiry).raw(key);
+            case Command.CasBatch(var steps) ->
+                    out.u8(CAS_BATCH).list(steps, CommandCodec::putStep);
+            case Command.CasDeleteRange(KeyRange range) -> out.u8(CAS_DELETE_RANGE).range(range);
+            case Command.RejectEndedLease(Bytes leaseId) -> out.u8(REJECT_ENDED_LEASE).raw(leaseId);
+            case Command.Extension(var namespace, var kind, boolean needsStamp, Bytes payload) ->
+                    out.u8(EXTENSION)
+                            .u8(kind.ordinal())
+                            .flag(needsStamp)
+                            .key(namespace.prefix())
+                            .raw(payload);
+            case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
+            case Command.TransactionCommand step -> TransactionCommandCodec.put(out, step);
+            case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
+        };
+    }
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command get(byte tag, ByteBuffer in) {
@@ -150,21 +159,22 @@ case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
         };
     }
 
-private static Command getExtension(ByteBuffer in) {
-var kind = getEnum(in, Command.Extension.Kind.values(), "an extension's command");
-boolean needsStamp = getFlag(in);
-return new Command.Extension(Namespace.withPrefix(getKey(in)), kind, needsStamp, getRest(in));
-}
+    private static Command getExtension(ByteBuffer in) {
+        var kind = getEnum(in, Command.Extension.Kind.values(), "an extension's command");
+        boolean needsStamp = getFlag(in);
+        return new Command.Extension(
+                Namespace.withPrefix(getKey(in)), kind, needsStamp, getRest(in));
+    }
 
-
-
-private static EntryWriter putExpiry(EntryWriter out, ExpiryChange expiry) {
-return switch (expiry) {
-case ExpiryChange.Keep() -> out.u8(EXPIRY_KEEP);
-case ExpiryChange.Clear() -> out.u8(EXPIRY_CLEAR);
-case ExpiryChange.After(long ttlMillis, boolean ifCreated) -> out.u8(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).u64(ttlMillis);
-case ExpiryChange.Attach(Bytes leaseId) -> out.u8(EXPIRY_ATTACH).raw(leaseId);
-};}
+    private static EntryWriter putExpiry(EntryWriter out, ExpiryChange expiry) {
+        return switch (expiry) {
+            case ExpiryChange.Keep() -> out.u8(EXPIRY_KEEP);
+            case ExpiryChange.Clear() -> out.u8(EXPIRY_CLEAR);
+            case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
+                    out.u8(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).u64(ttlMillis);
+            case ExpiryChange.Attach(Bytes leaseId) -> out.u8(EXPIRY_ATTACH).raw(leaseId);
+        };
+    }
 
     private static ExpiryChange getExpiry(ByteBuffer in) {
         byte tag = in.get();
@@ -182,33 +192,21 @@ case ExpiryChange.Attach(Bytes leaseId) -> out.u8(EXPIRY_ATTACH).raw(leaseId);
         return getBytes(in, ExpiryLimits.LEASE_ID_BYTES);
     }
 
-
-
-
-
-    
-
-
-
-
-
-
-
-
-
-
-
-
-
-static EntryWriter putStep(EntryWriter out, CasStep step) {
-return switch (step) {
-case CasStep.Swap(Bytes key, long expected, Bytes value, var expiry) -> putExpiry(out.u8(STEP_SWAP).u64(expected).key(key).value(value), expiry);
-case CasStep.Put(Bytes key, Bytes value, var expiry) -> putExpiry(out.u8(STEP_PUT).key(key).value(value), expiry);
-case CasStep.Increment(Bytes key, long delta, var expiry) -> putExpiry(out.u8(STEP_INCREMENT).key(key).u64(delta), expiry);
-case CasStep.Delete(Bytes key, long expected) -> out.u8(STEP_DELETE).u64(expected).key(key);
-case CasStep.Remove(Bytes key) -> out.u8(STEP_REMOVE).key(key);
-case CasStep.Check(Bytes key, long expected) -> out.u8(STEP_CHECK).u64(expected).key(key);
-};}
+    static EntryWriter putStep(EntryWriter out, CasStep step) {
+        return switch (step) {
+            case CasStep.Swap(Bytes key, long expected, Bytes value, var expiry) ->
+                    putExpiry(out.u8(STEP_SWAP).u64(expected).key(key).value(value), expiry);
+            case CasStep.Put(Bytes key, Bytes value, var expiry) ->
+                    putExpiry(out.u8(STEP_PUT).key(key).value(value), expiry);
+            case CasStep.Increment(Bytes key, long delta, var expiry) ->
+                    putExpiry(out.u8(STEP_INCREMENT).key(key).u64(delta), expiry);
+            case CasStep.Delete(Bytes key, long expected) ->
+                    out.u8(STEP_DELETE).u64(expected).key(key);
+            case CasStep.Remove(Bytes key) -> out.u8(STEP_REMOVE).key(key);
+            case CasStep.Check(Bytes key, long expected) ->
+                    out.u8(STEP_CHECK).u64(expected).key(key);
+        };
+    }
 
     static Bytes getKey(ByteBuffer in) {
         return getBytes(in, Short.toUnsignedInt(in.getShort()));
@@ -222,55 +220,71 @@ case CasStep.Check(Bytes key, long expected) -> out.u8(STEP_CHECK).u64(expected)
         return new KeyRange(getKey(in), getKey(in));
     }
 
+    private static RawEntry getEntry(ByteBuffer in) {
+        return new RawEntry(getKey(in), getValue(in));
+    }
 
+    static CasStep getStep(ByteBuffer in) {
+        byte tag = in.get();
+        long expected =
+                tag == STEP_PUT || tag == STEP_REMOVE || tag == STEP_INCREMENT ? 0 : in.getLong();
+        Bytes key = getKey(in);
+        return switch (tag) {
+            case STEP_SWAP -> new CasStep.Swap(key, expected, getValue(in), getExpiry(in));
+            case STEP_PUT -> new CasStep.Put(key, getValue(in), getExpiry(in));
+            case STEP_DELETE -> new CasStep.Delete(key, expected);
+            case STEP_REMOVE -> new CasStep.Remove(key);
+            case STEP_INCREMENT -> new CasStep.Increment(key, in.getLong(), getExpiry(in));
+            case STEP_CHECK -> new CasStep.Check(key, expected);
+            default -> throw unknownTag("a CAS batch step in the Raft log", tag);
+        };
+    }
 
-private static RawEntry getEntry(ByteBuffer in) { return new RawEntry(getKey(in), getValue(in)); }
+    static Bytes getValue(ByteBuffer in) {
+        return getBytes(in, in.getInt());
+    }
 
-static CasStep getStep(ByteBuffer in) {
-byte tag = in.get();
-long expected = tag == STEP_PUT || tag == STEP_REMOVE || tag == STEP_INCREMENT ? 0 : in.getLong();
-Bytes key = getKey(in);
-return switch (tag) {
-case STEP_SWAP -> new CasStep.Swap(key, expected, getValue(in), getExpiry(in));
-case STEP_PUT -> new CasStep.Put(key, getValue(in), getExpiry(in));
-case STEP_DELETE -> new CasStep.Delete(key, expected);
-case STEP_REMOVE -> new CasStep.Remove(key);
-case STEP_INCREMENT -> new CasStep.Increment(key, in.getLong(), getExpiry(in));
-case STEP_CHECK -> new CasStep.Check(key, expected);
-default -> throw unknownTag("a CAS batch step in the Raft log", tag);
-};}
+    static boolean getFlag(ByteBuffer in) {
+        byte flag = in.get();
+        if (flag != 0 && flag != 1) {
+            throw new IllegalArgumentException("a flag is " + flag);
+        }
+        return flag == 1;
+    }
 
-static Bytes getValue(ByteBuffer in) { return getBytes(in, in.getInt()); }
+    static <E> E getEnum(ByteBuffer in, E[] values, String subject) {
+        byte ordinal = in.get();
+        if (ordinal < 0 || ordinal >= values.length) {
+            throw unknownTag(subject + " in the Raft log", ordinal);
+        }
+        return values[ordinal];
+    }
 
-static boolean getFlag(ByteBuffer in) {
-byte flag = in.get();
-if (flag != 0 && flag != 1) { throw new IllegalArgumentException("a flag is " + flag); }
-return flag == 1;
-}
+    /** Reads a count and that many elements, each of which has at least one byte. */
+    static <T> List<T> getList(ByteBuffer in, Function<ByteBuffer, T> element) {
+        return getList(in, in.remaining(), element);
+    }
 
-static <E> E getEnum(ByteBuffer in, E[] values, String subject) {
-byte ordinal = in.get();
-if (ordinal < 0 || ordinal >= values.length) { throw unknownTag(subject + " in the Raft log", ordinal); }
-return values[ordinal];
-}
+    static <T> List<T> getList(ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
+        int count = in.getInt();
+        if (count < 0 || count > maxCount) {
+            throw new BufferUnderflowException();
+        }
+        List<T> elements = new ArrayList<>();
+        for (int i = 0; i < count; i++) {
+            elements.add(element.apply(in));
+        }
+        return elements;
+    }
 
-/** Reads a count and that many elements, each of which has at least one byte. */
-static <T> List<T> getList(ByteBuffer in, Function<ByteBuffer, T> element) { return getList(in, in.remaining(), element); }
-
-static <T> List<T> getList(ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
-int count = in.getInt();
-if (count < 0 || count > maxCount) { throw new BufferUnderflowException(); }
-List<T> elements = new ArrayList<>();
-for (int i = 0; i < count; i++) { elements.add(element.apply(in)); }
-return elements;
-}
-
-/** Reads elements up to the end of the buffer. */
-static <T> List<T> getAll(ByteBuffer in, Function<ByteBuffer, T> element) {
-List<T> elements = new ArrayList<>();
-while (in.hasRemaining()) { elements.add(element.apply(in)); }
-return elements;
-}
+    /** Reads elements up to the end of the buffer. */
+    static <T> List<T> getAll(ByteBuffer in, Function<ByteBuffer, T> element) {
+        List<T> elements = new ArrayList<>();
+        while (in.hasRemaining()) {
+            elements.add(element.apply(in));
+        }
+        return elements;
+    }
 
     private static Bytes getBytes(ByteBuffer in, int size) {
         if (size < 0 || size > in.remaining()) {

@@ -1,11 +1,9 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -30,15 +28,26 @@ final class LeaseCommandCodec {
 
     private LeaseCommandCodec() {}
 
-    
-
-static EntryWriter put(EntryWriter out, Command.LeaseCommand command) {
-return switch (command) {
-case Command.GrantLease grant -> out.u8(GRANT).u64(grant.idPrefix()).u64(grant.ttlMillis()).u32(grant.ownerLimit()).u32(grant.regionLimit()).raw(encode(grant.owner()));
-case Command.RenewLeases(var leaseIds, var requester) -> out.u8(RENEW).list(leaseIds, EntryWriter::raw).raw(encode(requester));
-case Command.RevokeLease(var leaseId, var requester) -> out.u8(REVOKE).raw(leaseId).raw(encode(requester));
-case Command.ExpireLeases(var leaseIds, var outage) -> out.u8(EXPIRE).list(leaseIds, EntryWriter::raw).u64(outage.endMillis()).u64(outage.durationMillis());
-};}
+    static EntryWriter put(EntryWriter out, Command.LeaseCommand command) {
+        return switch (command) {
+            case Command.GrantLease grant ->
+                    out.u8(GRANT)
+                            .u64(grant.idPrefix())
+                            .u64(grant.ttlMillis())
+                            .u32(grant.ownerLimit())
+                            .u32(grant.regionLimit())
+                            .raw(encode(grant.owner()));
+            case Command.RenewLeases(var leaseIds, var requester) ->
+                    out.u8(RENEW).list(leaseIds, EntryWriter::raw).raw(encode(requester));
+            case Command.RevokeLease(var leaseId, var requester) ->
+                    out.u8(REVOKE).raw(leaseId).raw(encode(requester));
+            case Command.ExpireLeases(var leaseIds, var outage) ->
+                    out.u8(EXPIRE)
+                            .list(leaseIds, EntryWriter::raw)
+                            .u64(outage.endMillis())
+                            .u64(outage.durationMillis());
+        };
+    }
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command.LeaseCommand get(byte tag, ByteBuffer in) {
@@ -54,13 +63,13 @@ case Command.ExpireLeases(var leaseIds, var outage) -> out.u8(EXPIRE).list(lease
         };
     }
 
+    private static List<Bytes> getIds(ByteBuffer in) {
+        return CommandCodec.getList(in, CommandCodec::getLeaseId);
+    }
 
-
-
-
-private static List<Bytes> getIds(ByteBuffer in) { return CommandCodec.getList(in, CommandCodec::getLeaseId); }
-
-private static Bytes encode(@Nullable String name) { return Bytes.wrap(Objects.requireNonNullElse(name, "").getBytes(StandardCharsets.UTF_8)); }
+    private static Bytes encode(@Nullable String name) {
+        return Bytes.wrap(Objects.requireNonNullElse(name, "").getBytes(StandardCharsets.UTF_8));
+    }
 
     private static String getName(ByteBuffer in) {
         try {

@@ -17,39 +17,56 @@ public sealed interface RaftCommand {
      * Returns whether this command can increase the size of the data. Other commands may use the
      * reserved disk space.
      */
-default boolean addsData() { return false; }
+    default boolean addsData() {
+        return false;
+    }
 
     /**
      * Returns whether this command reads the region time. The leader then proposes it inside a
      * {@link Stamped} entry, so the command itself carries no time.
      */
-default boolean needsStamp() { return false; }
+    default boolean needsStamp() {
+        return false;
+    }
 
     /**
      * Returns whether a region with these bounds may apply this command: it has the epoch version
      * that the proposer saw, and contains the command's keys.
      */
-default boolean isValidIn(RegionBounds bounds) { return true; }
+    default boolean isValidIn(RegionBounds bounds) {
+        return true;
+    }
 
-/** Adds a condition or a time to another command. */
-sealed interface Wrapper extends RaftCommand {
-RaftCommand command();
+    /** Adds a condition or a time to another command. */
+    sealed interface Wrapper extends RaftCommand {
+        RaftCommand command();
 
-@Override default boolean addsData() { return command().addsData(); }
+        @Override
+        default boolean addsData() {
+            return command().addsData();
+        }
 
-@Override default boolean isValidIn(RegionBounds bounds) { return command().isValidIn(bounds); }
-}
+        @Override
+        default boolean isValidIn(RegionBounds bounds) {
+            return command().isValidIn(bounds);
+        }
+    }
 
-/** A command that reads the region time. */
-sealed interface Timed extends RaftCommand {
-@Override default boolean needsStamp() { return true; }
-}
+    /** A command that reads the region time. */
+    sealed interface Timed extends RaftCommand {
+        @Override
+        default boolean needsStamp() {
+            return true;
+        }
+    }
 
-/** A command without a result that changes only the state of the batch that applies it. */
-sealed interface Maintenance extends RaftCommand {}
+    /** A command without a result that changes only the state of the batch that applies it. */
+    sealed interface Maintenance extends RaftCommand {}
 
-/** Returns the command without its {@link Wrapper}s. */
-default RaftCommand unwrapped() { return this instanceof Wrapper wrapper ? wrapper.command().unwrapped() : this; }
+    /** Returns the command without its {@link Wrapper}s. */
+    default RaftCommand unwrapped() {
+        return this instanceof Wrapper wrapper ? wrapper.command().unwrapped() : this;
+    }
 
     /**
      * Applies a command only if the region still has an epoch version. Checking keys is not enough:
@@ -59,10 +76,16 @@ default RaftCommand unwrapped() { return this instanceof Wrapper wrapper ? wrapp
      * @param command neither {@link Stamped} nor another {@code InEpoch}
      */
     record InEpoch(long version, RaftCommand command) implements Wrapper {
-@Override public boolean needsStamp() { return command.needsStamp(); }
+        @Override
+        public boolean needsStamp() {
+            return command.needsStamp();
+        }
 
-@Override public boolean isValidIn(RegionBounds bounds) { return version == bounds.version() && command.isValidIn(bounds); }
-}
+        @Override
+        public boolean isValidIn(RegionBounds bounds) {
+            return version == bounds.version() && command.isValidIn(bounds);
+        }
+    }
 
     /**
      * Sets the region's range, unless it already has this epoch version or a later one. Keys that
@@ -144,17 +167,26 @@ default RaftCommand unwrapped() { return this instanceof Wrapper wrapper ? wrapp
     }
 
     /** A client's write, with or without a request ID. */
-sealed interface ClientWrite extends ClientCommand {
-Command command();
+    sealed interface ClientWrite extends ClientCommand {
+        Command command();
 
-@Override default boolean addsData() { return command().addsData(); }
+        @Override
+        default boolean addsData() {
+            return command().addsData();
+        }
 
-@Override default boolean needsStamp() { return command().needsStamp(); }
+        @Override
+        default boolean needsStamp() {
+            return command().needsStamp();
+        }
 
-@Override default boolean isValidIn(RegionBounds bounds) { return command().isWithin(bounds.range()); }
-}
+        @Override
+        default boolean isValidIn(RegionBounds bounds) {
+            return command().isWithin(bounds.range());
+        }
+    }
 
-/** A write without a request ID. It is not deduplicated. */
+    /** A write without a request ID. It is not deduplicated. */
     record Write(Command command) implements ClientWrite {}
 
     /**
@@ -162,7 +194,8 @@ Command command();
      *
      * @param nowMillis the proposing leader's wall-clock time
      */
-    record IdempotentWrite(ClientRequestId id, long nowMillis, Command command) implements ClientWrite {}
+    record IdempotentWrite(ClientRequestId id, long nowMillis, Command command)
+            implements ClientWrite {}
 
     /**
      * Looks up the result of an idempotent write. If the write has not executed, fences it so that
@@ -182,13 +215,23 @@ Command command();
         public static final int MAX_PARTS = 1_024;
 
         public Batch {
-            parts = List.copyOf(parts); }
+            parts = List.copyOf(parts);
+        }
 
-@Override public boolean addsData() { return parts.stream().anyMatch(RaftCommand::addsData); }
+        @Override
+        public boolean addsData() {
+            return parts.stream().anyMatch(RaftCommand::addsData);
+        }
 
-@Override public boolean needsStamp() { return parts.stream().anyMatch(RaftCommand::needsStamp); }
+        @Override
+        public boolean needsStamp() {
+            return parts.stream().anyMatch(RaftCommand::needsStamp);
+        }
 
-@Override public boolean isValidIn(RegionBounds bounds) { return parts.stream().allMatch(part -> part.isValidIn(bounds)); }
+        @Override
+        public boolean isValidIn(RegionBounds bounds) {
+            return parts.stream().allMatch(part -> part.isValidIn(bounds));
+        }
     }
 
     /** Expires the sessions that were last active before {@code beforeMillis}. */
@@ -272,9 +315,14 @@ Command command();
         public static final int MAX_KEYS = 16_384;
 
         public Expire {
-            checkKeyCount(keys.size()); keys = List.copyOf(keys); }
+            checkKeyCount(keys.size());
+            keys = List.copyOf(keys);
+        }
 
-@Override public boolean isValidIn(RegionBounds bounds) { return keys.stream().allMatch(bounds.range()::contains); }
+        @Override
+        public boolean isValidIn(RegionBounds bounds) {
+            return keys.stream().allMatch(bounds.range()::contains);
+        }
     }
 
     /**
@@ -293,9 +341,13 @@ Command command();
 
         public ExpireAttached {
             checkKeyCount(attachments.size());
-            attachments = List.copyOf(attachments); }
+            attachments = List.copyOf(attachments);
+        }
 
-@Override public boolean isValidIn(RegionBounds bounds) { return attachments.stream().map(Attachment::key).allMatch(bounds.range()::contains); }
+        @Override
+        public boolean isValidIn(RegionBounds bounds) {
+            return attachments.stream().map(Attachment::key).allMatch(bounds.range()::contains);
+        }
     }
 
     private static void checkKeyCount(int count) {

@@ -1,9 +1,9 @@
 package io.flaredb.kv.command;
-import java.nio.charset.StandardCharsets;
+
+import static io.flaredb.kv.command.CommandCodec.getKey;
 import static io.flaredb.kv.command.CommandCodec.getLeaseId;
 import static io.flaredb.kv.command.CommandCodec.getList;
 import static io.flaredb.kv.command.CommandCodec.getRest;
-import static io.flaredb.kv.command.CommandCodec.getKey;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataCorruptionException;
@@ -12,9 +12,9 @@ import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Function;
 
 /**
  * Encodes and decodes the entries of a region's Raft log. All numbers are big-endian.
@@ -68,12 +68,10 @@ public final class RaftCommandCodec {
     private static final byte CHANGE_RANGE = 34;
     private static final byte MARK_WATCHED = 44;
     private static final byte CUT = 70;
-private static final byte UPDATE_PIN = 71;
-private static final byte SPLIT = 90;
+    private static final byte UPDATE_PIN = 71;
+    private static final byte SPLIT = 90;
     private static final byte MERGE = 91;
     private static final byte INHERIT_DEADLINE_OFFSETS = 92;
-
-    
 
     private RaftCommandCodec() {}
 
@@ -87,39 +85,62 @@ private static final byte SPLIT = 90;
     }
 
     /** Returns the length of the entry's encoding, in bytes. */
-public static int sizeOf(RaftCommand entry) { return EntryWriter.sizeOf(entry, RaftCommandCodec::put); }
+    public static int sizeOf(RaftCommand entry) {
+        return EntryWriter.sizeOf(entry, RaftCommandCodec::put);
+    }
 
-private static EntryWriter put(EntryWriter out, RaftCommand entry) {
-return switch (entry) {
-case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
-case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) -> CommandCodec.put(putId(out.u8(IDEMPOTENT_WRITE), id).u64(nowMillis), command);
-case RaftCommand.ResolveWrite(var id, long nowMillis) -> putId(out.u8(RESOLVE_WRITE), id).u64(nowMillis);
-case RaftCommand.Batch(var parts) -> out.u8(BATCH).list(parts, (to, part) -> to.sized(part, RaftCommandCodec::put));
-case RaftCommand.InEpoch(long version, RaftCommand command) -> put(out.u8(IN_EPOCH).u64(version), command);
-case RaftCommand.Stamped(long timeMillis, RaftCommand command) -> put(out.u8(STAMPED).u64(timeMillis), command);
-case RaftCommand.ExpireSessions(long before) -> out.u8(EXPIRE_SESSIONS).u64(before);
-case RaftCommand.ExpireAllSessions(long now) -> out.u8(EXPIRE_ALL_SESSIONS).u64(now);
-case RaftCommand.UpdateRegion(Bytes region) -> out.u8(UPDATE_REGION).raw(region);
-case RaftCommand.ChangeRange(var bounds) -> out.u8(CHANGE_RANGE).raw(Bytes.wrap(bounds.encode()));
-case RaftCommand.InheritDeadlineOffsets(var offsets) -> out.u8(INHERIT_DEADLINE_OFFSETS).raw(Bytes.wrap(offsets.encode()));
-case RaftCommand.ComputeHash(long checkId) -> out.u8(COMPUTE_HASH).u64(checkId);
-case RaftCommand.RaiseVersionBase(long base) -> out.u8(RAISE_VERSION_BASE).u64(base);
-case RaftCommand.RenewVersions(var keys) -> out.u8(RENEW_VERSIONS).list(keys, EntryWriter::key);
-case RaftCommand.Tick() -> out.u8(TICK);
-case RaftCommand.Cut(long timestamp, var range, var handles) -> out.u8(CUT).u64(timestamp).range(range).list(handles, RaftCommandCodec::putHandle);
-case RaftCommand.UpdatePin(long timestamp, String owner, long id, boolean release) -> out.u8(UPDATE_PIN).u64(timestamp).key(Bytes.utf8(owner)).u64(id).flag(release);
-case RaftCommand.Split(var child, Bytes key, Bytes descriptor) -> out.u8(SPLIT).u64(child.value()).key(key).raw(descriptor);
-case RaftCommand.Merge(var step, MergeSource(var id, long version, long confVersion)) -> out.u8(MERGE).u8(step.ordinal()).u64(id.value()).u64(version).u64(confVersion);
-case RaftCommand.MarkWatched() -> out.u8(MARK_WATCHED);
-case RaftCommand.Expire(var keys) -> out.u8(EXPIRE).list(keys, EntryWriter::key);
-case RaftCommand.ExpireAttached(var attachments) -> out.u8(EXPIRE_ATTACHED).list(attachments, (to, each) -> to.key(each.key()).raw(each.leaseId()));
-};}
+    private static EntryWriter put(EntryWriter out, RaftCommand entry) {
+        return switch (entry) {
+            case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
+            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
+                    CommandCodec.put(putId(out.u8(IDEMPOTENT_WRITE), id).u64(nowMillis), command);
+            case RaftCommand.ResolveWrite(var id, long nowMillis) ->
+                    putId(out.u8(RESOLVE_WRITE), id).u64(nowMillis);
+            case RaftCommand.Batch(var parts) ->
+                    out.u8(BATCH).list(parts, (to, part) -> to.sized(part, RaftCommandCodec::put));
+            case RaftCommand.InEpoch(long version, RaftCommand command) ->
+                    put(out.u8(IN_EPOCH).u64(version), command);
+            case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
+                    put(out.u8(STAMPED).u64(timeMillis), command);
+            case RaftCommand.ExpireSessions(long before) -> out.u8(EXPIRE_SESSIONS).u64(before);
+            case RaftCommand.ExpireAllSessions(long now) -> out.u8(EXPIRE_ALL_SESSIONS).u64(now);
+            case RaftCommand.UpdateRegion(Bytes region) -> out.u8(UPDATE_REGION).raw(region);
+            case RaftCommand.ChangeRange(var bounds) ->
+                    out.u8(CHANGE_RANGE).raw(Bytes.wrap(bounds.encode()));
+            case RaftCommand.InheritDeadlineOffsets(var offsets) ->
+                    out.u8(INHERIT_DEADLINE_OFFSETS).raw(Bytes.wrap(offsets.encode()));
+            case RaftCommand.ComputeHash(long checkId) -> out.u8(COMPUTE_HASH).u64(checkId);
+            case RaftCommand.RaiseVersionBase(long base) -> out.u8(RAISE_VERSION_BASE).u64(base);
+            case RaftCommand.RenewVersions(var keys) ->
+                    out.u8(RENEW_VERSIONS).list(keys, EntryWriter::key);
+            case RaftCommand.Tick() -> out.u8(TICK);
+            case RaftCommand.Cut(long timestamp, var range, var handles) ->
+                    out.u8(CUT)
+                            .u64(timestamp)
+                            .range(range)
+                            .list(handles, RaftCommandCodec::putHandle);
+            case RaftCommand.UpdatePin(long timestamp, String owner, long id, boolean release) ->
+                    out.u8(UPDATE_PIN).u64(timestamp).key(Bytes.utf8(owner)).u64(id).flag(release);
+            case RaftCommand.Split(var child, Bytes key, Bytes descriptor) ->
+                    out.u8(SPLIT).u64(child.value()).key(key).raw(descriptor);
+            case RaftCommand.Merge(var step, MergeSource(var id, long version, long confVersion)) ->
+                    out.u8(MERGE).u8(step.ordinal()).u64(id.value()).u64(version).u64(confVersion);
+            case RaftCommand.MarkWatched() -> out.u8(MARK_WATCHED);
+            case RaftCommand.Expire(var keys) -> out.u8(EXPIRE).list(keys, EntryWriter::key);
+            case RaftCommand.ExpireAttached(var attachments) ->
+                    out.u8(EXPIRE_ATTACHED)
+                            .list(
+                                    attachments,
+                                    (to, each) -> to.key(each.key()).raw(each.leaseId()));
+        };
+    }
 
-private static void putHandle(EntryWriter out, SnapshotHandle handle) { out.key(Bytes.utf8(handle.owner())).u64(handle.id()).u64(handle.lifetimeMillis()).flag(handle.privileged()); }
-
-
-
-
+    private static void putHandle(EntryWriter out, SnapshotHandle handle) {
+        out.key(Bytes.utf8(handle.owner()))
+                .u64(handle.id())
+                .u64(handle.lifetimeMillis())
+                .flag(handle.privileged());
+    }
 
     private static EntryWriter putId(EntryWriter out, ClientRequestId id) {
         return out.u64(id.clientId())
@@ -188,14 +209,17 @@ private static void putHandle(EntryWriter out, SnapshotHandle handle) { out.key(
                     new RaftCommand.RenewVersions(
                             getList(in, RaftCommand.RenewVersions.MAX_KEYS, CommandCodec::getKey));
             case SPLIT ->
-                    new RaftCommand.Split(
-                            new RegionId(in.getLong()),
-                            getKey(in),
-                            getRest(in));
+                    new RaftCommand.Split(new RegionId(in.getLong()), getKey(in), getRest(in));
             case MERGE -> getMerge(in);
             case TICK -> new RaftCommand.Tick();
-            case CUT -> new RaftCommand.Cut(in.getLong(), CommandCodec.getRange(in), getList(in, SnapshotHandle.MAX_OPEN, RaftCommandCodec::getHandle));
-case UPDATE_PIN -> new RaftCommand.UpdatePin(in.getLong(), getOwner(in), in.getLong(), in.get() != 0);
+            case CUT ->
+                    new RaftCommand.Cut(
+                            in.getLong(),
+                            CommandCodec.getRange(in),
+                            getList(in, SnapshotHandle.MAX_OPEN, RaftCommandCodec::getHandle));
+            case UPDATE_PIN ->
+                    new RaftCommand.UpdatePin(
+                            in.getLong(), getOwner(in), in.getLong(), in.get() != 0);
             case MARK_WATCHED -> new RaftCommand.MarkWatched();
             case EXPIRE ->
                     new RaftCommand.Expire(
@@ -211,20 +235,23 @@ case UPDATE_PIN -> new RaftCommand.UpdatePin(in.getLong(), getOwner(in), in.getL
         };
     }
 
-
-
     private static RaftCommand.ExpireAttached.Attachment getAttachment(ByteBuffer in) {
-        return new RaftCommand.ExpireAttached.Attachment(
-                getKey(in), getLeaseId(in));
+        return new RaftCommand.ExpireAttached.Attachment(getKey(in), getLeaseId(in));
     }
 
-private static SnapshotHandle getHandle(ByteBuffer in) { return new SnapshotHandle(getOwner(in), in.getLong(), in.getLong(), in.get() != 0); }
+    private static SnapshotHandle getHandle(ByteBuffer in) {
+        return new SnapshotHandle(getOwner(in), in.getLong(), in.getLong(), in.get() != 0);
+    }
 
-private static String getOwner(ByteBuffer in) { return new String(getKey(in).unsafeArray(), StandardCharsets.UTF_8); }
+    private static String getOwner(ByteBuffer in) {
+        return new String(getKey(in).unsafeArray(), StandardCharsets.UTF_8);
+    }
 
-private static RaftCommand getMerge(ByteBuffer in) {
-return new RaftCommand.Merge(CommandCodec.getEnum(in, RaftCommand.Merge.Step.values(), "a merge step"), new MergeSource(new RegionId(in.getLong()), in.getLong(), in.getLong()));
-}
+    private static RaftCommand getMerge(ByteBuffer in) {
+        return new RaftCommand.Merge(
+                CommandCodec.getEnum(in, RaftCommand.Merge.Step.values(), "a merge step"),
+                new MergeSource(new RegionId(in.getLong()), in.getLong(), in.getLong()));
+    }
 
     private static RaftCommand getBatch(ByteBuffer in) {
         int count = in.getInt();

@@ -1,13 +1,12 @@
 package io.flaredb.kv.command;
-import static io.flaredb.kv.command.CommandCodec.unknownTag;
+
 import static io.flaredb.kv.command.CommandCodec.getAll;
-import static io.flaredb.kv.command.CommandCodec.getValue;
 import static io.flaredb.kv.command.CommandCodec.getKey;
+import static io.flaredb.kv.command.CommandCodec.getValue;
+import static io.flaredb.kv.command.CommandCodec.unknownTag;
 
 import io.flaredb.storage.RawEntry;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.List;
 
 /**
  * Encodes and decodes the restore commands for {@link CommandCodec}.
@@ -35,22 +34,27 @@ final class RestoreCommandCodec {
 
     private RestoreCommandCodec() {}
 
-    
+    static EntryWriter put(EntryWriter out, Command.Restore command) {
+        out.u8(RESTORE).u64(command.attempt());
+        return switch (command.step()) {
+            case RestoreStep.Close(long backupId, long restoredAttempt) ->
+                    out.u8(CLOSE).u64(backupId).u64(restoredAttempt);
+            case RestoreStep.Cancel() -> out.u8(CANCEL);
+            case RestoreStep.Begin(long versionBase) -> out.u8(BEGIN).u64(versionBase);
+            case RestoreStep.Open() -> out.u8(OPEN);
+            case RestoreStep.Load(var entries) ->
+                    out.u8(LOAD).each(entries, RestoreCommandCodec::putEntry);
+            case RestoreStep.LoadExtensions(var entries) ->
+                    out.u8(LOAD_EXTENSIONS)
+                            .each(
+                                    entries,
+                                    (to, entry) -> to.value(entry.key()).value(entry.value()));
+        };
+    }
 
-
-
-static EntryWriter put(EntryWriter out, Command.Restore command) {
-out.u8(RESTORE).u64(command.attempt());
-return switch (command.step()) {
-case RestoreStep.Close(long backupId, long restoredAttempt) -> out.u8(CLOSE).u64(backupId).u64(restoredAttempt);
-case RestoreStep.Cancel() -> out.u8(CANCEL);
-case RestoreStep.Begin(long versionBase) -> out.u8(BEGIN).u64(versionBase);
-case RestoreStep.Open() -> out.u8(OPEN);
-case RestoreStep.Load(var entries) -> out.u8(LOAD).each(entries, RestoreCommandCodec::putEntry);
-case RestoreStep.LoadExtensions(var entries) -> out.u8(LOAD_EXTENSIONS).each(entries, (to, entry) -> to.value(entry.key()).value(entry.value()));
-};}
-
-private static void putEntry(EntryWriter out, RestoreStep.Entry entry) { out.key(entry.key()).u64(entry.version()).u64(entry.ttlMillis()).value(entry.value()); }
+    private static void putEntry(EntryWriter out, RestoreStep.Entry entry) {
+        out.key(entry.key()).u64(entry.version()).u64(entry.ttlMillis()).value(entry.value());
+    }
 
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command.Restore get(ByteBuffer in) {
@@ -63,16 +67,19 @@ private static void putEntry(EntryWriter out, RestoreStep.Entry entry) { out.key
                     case CANCEL -> new RestoreStep.Cancel();
                     case BEGIN -> new RestoreStep.Begin(in.getLong());
                     case LOAD -> new RestoreStep.Load(getAll(in, RestoreCommandCodec::getEntry));
-                    case LOAD_EXTENSIONS -> new RestoreStep.LoadExtensions(getAll(in, RestoreCommandCodec::getExtensionEntry));
+                    case LOAD_EXTENSIONS ->
+                            new RestoreStep.LoadExtensions(
+                                    getAll(in, RestoreCommandCodec::getExtensionEntry));
                     case OPEN -> new RestoreStep.Open();
-                    default ->
-                            throw unknownTag("a restore step in the Raft log", step);
+                    default -> throw unknownTag("a restore step in the Raft log", step);
                 });
     }
 
+    private static RestoreStep.Entry getEntry(ByteBuffer in) {
+        return new RestoreStep.Entry(getKey(in), in.getLong(), in.getLong(), getValue(in));
+    }
 
-
-private static RestoreStep.Entry getEntry(ByteBuffer in) { return new RestoreStep.Entry(getKey(in), in.getLong(), in.getLong(), getValue(in)); }
-
-private static RawEntry getExtensionEntry(ByteBuffer in) { return new RawEntry(getValue(in), getValue(in)); }
+    private static RawEntry getExtensionEntry(ByteBuffer in) {
+        return new RawEntry(getValue(in), getValue(in));
+    }
 }

@@ -1,16 +1,13 @@
 package io.flaredb.kv.command;
-import java.nio.BufferUnderflowException;
-import static io.flaredb.kv.command.CommandCodec.getLeaseId;
+
 import static io.flaredb.kv.command.CommandCodec.getAll;
+import static io.flaredb.kv.command.CommandCodec.getLeaseId;
 import static io.flaredb.kv.command.CommandCodec.getRest;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.DataCorruptionException;
+import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
 
@@ -109,13 +106,14 @@ public final class ResultCodec {
         };
     }
 
-private static byte[] ofParts(CommandResult.Written written) {
-return EntryWriter.encode(written, (out, each) -> out.u8(PART_WRITTEN).flag(each.fenced()).each(each.parts(), EntryWriter::range));
-}
-
-
-
-
+    private static byte[] ofParts(CommandResult.Written written) {
+        return EntryWriter.encode(
+                written,
+                (out, each) ->
+                        out.u8(PART_WRITTEN)
+                                .flag(each.fenced())
+                                .each(each.parts(), EntryWriter::range));
+    }
 
     private static byte[] of(byte kind, Bytes bytes) {
         return ByteBuffer.allocate(1 + bytes.size()).put(kind).put(bytes.unsafeArray()).array();
@@ -132,55 +130,66 @@ return EntryWriter.encode(written, (out, each) -> out.u8(PART_WRITTEN).flag(each
      *
      * @throws DataCorruptionException if the bytes are not a valid result
      */
-public static CommandResult decode(byte[] stored) {
-ByteBuffer in = ByteBuffer.wrap(stored);
-try {
-CommandResult result = get(in);
-if (in.hasRemaining()) { throw corrupt(); }
-return result;
-} catch (BufferUnderflowException e) { throw corrupt(); }
-}
+    public static CommandResult decode(byte[] stored) {
+        ByteBuffer in = ByteBuffer.wrap(stored);
+        try {
+            CommandResult result = get(in);
+            if (in.hasRemaining()) {
+                throw corrupt();
+            }
+            return result;
+        } catch (BufferUnderflowException e) {
+            throw corrupt();
+        }
+    }
 
-private static CommandResult get(ByteBuffer in) {
-return switch (in.get()) {
-case WRITTEN -> new CommandResult.Written();
-case SWAPPED -> new CommandResult.Swapped(in.getLong());
-case CONFLICT -> new CommandResult.Conflict(in.getLong(), null);
-case BATCH_SWAPPED -> new CommandResult.BatchSwapped(getAll(in, ByteBuffer::getLong));
-case BATCH_CONFLICT -> new CommandResult.BatchConflict(getAll(in, ByteBuffer::getLong));
-case INCREMENTED -> new CommandResult.Incremented(in.getLong(), in.getLong());
-case NOT_AN_INTEGER -> new CommandResult.NotAnInteger();
-case OVERFLOW -> new CommandResult.Overflow(in.getLong());
-case LEASE_ENDED -> new CommandResult.LeaseEnded(getLeaseId(in));
-case LEASE_GRANTED -> new CommandResult.LeaseGranted(getLeaseId(in));
-case TOO_MANY_LEASES -> new CommandResult.TooManyLeases(in.getLong() != 0, (int) in.getLong());
-case LEASES_RENEWED -> new CommandResult.LeasesRenewed(getAll(in, ByteBuffer::getLong));
-case LEASE_DENIED -> new CommandResult.LeaseDenied(getLeaseId(in));
-case PART_WRITTEN -> {
-boolean fenced = in.get() != 0;
-yield new CommandResult.Written(getAll(requireMore(in), CommandCodec::getRange), fenced);
-}
-case PREPARED -> {
-boolean matched = in.getLong() != 0;
-List<Long> versions = getAll(in, ByteBuffer::getLong);
-if (versions.size() % 2 != 0) { throw corrupt(); }
-int middle = versions.size() / 2;
-yield new CommandResult.Prepared(matched, versions.subList(0, middle), versions.subList(middle, versions.size()));
-}
-case COMMITTED -> new CommandResult.Committed(in.getLong());
-case ABORTED -> new CommandResult.Aborted();
-case OPAQUE -> new CommandResult.Opaque(getRest(in), Bytes.EMPTY);
-case INCREMENT_FAILED -> new CommandResult.IncrementFailed(getRest(requireMore(in)));
-default -> throw corrupt();
-};}
+    private static CommandResult get(ByteBuffer in) {
+        return switch (in.get()) {
+            case WRITTEN -> new CommandResult.Written();
+            case SWAPPED -> new CommandResult.Swapped(in.getLong());
+            case CONFLICT -> new CommandResult.Conflict(in.getLong(), null);
+            case BATCH_SWAPPED -> new CommandResult.BatchSwapped(getAll(in, ByteBuffer::getLong));
+            case BATCH_CONFLICT -> new CommandResult.BatchConflict(getAll(in, ByteBuffer::getLong));
+            case INCREMENTED -> new CommandResult.Incremented(in.getLong(), in.getLong());
+            case NOT_AN_INTEGER -> new CommandResult.NotAnInteger();
+            case OVERFLOW -> new CommandResult.Overflow(in.getLong());
+            case LEASE_ENDED -> new CommandResult.LeaseEnded(getLeaseId(in));
+            case LEASE_GRANTED -> new CommandResult.LeaseGranted(getLeaseId(in));
+            case TOO_MANY_LEASES ->
+                    new CommandResult.TooManyLeases(in.getLong() != 0, (int) in.getLong());
+            case LEASES_RENEWED -> new CommandResult.LeasesRenewed(getAll(in, ByteBuffer::getLong));
+            case LEASE_DENIED -> new CommandResult.LeaseDenied(getLeaseId(in));
+            case PART_WRITTEN -> {
+                boolean fenced = in.get() != 0;
+                yield new CommandResult.Written(
+                        getAll(requireMore(in), CommandCodec::getRange), fenced);
+            }
+            case PREPARED -> {
+                boolean matched = in.getLong() != 0;
+                List<Long> versions = getAll(in, ByteBuffer::getLong);
+                if (versions.size() % 2 != 0) {
+                    throw corrupt();
+                }
+                int middle = versions.size() / 2;
+                yield new CommandResult.Prepared(
+                        matched,
+                        versions.subList(0, middle),
+                        versions.subList(middle, versions.size()));
+            }
+            case COMMITTED -> new CommandResult.Committed(in.getLong());
+            case ABORTED -> new CommandResult.Aborted();
+            case OPAQUE -> new CommandResult.Opaque(getRest(in), Bytes.EMPTY);
+            case INCREMENT_FAILED -> new CommandResult.IncrementFailed(getRest(requireMore(in)));
+            default -> throw corrupt();
+        };
+    }
 
-private static ByteBuffer requireMore(ByteBuffer in) { if (!in.hasRemaining()) { throw corrupt(); } return in; }
-
-
-
-
-
-
+    private static ByteBuffer requireMore(ByteBuffer in) {
+        if (!in.hasRemaining()) {
+            throw corrupt();
+        }
+        return in;
+    }
 
     public static DataCorruptionException corrupt() {
         return new DataCorruptionException("a deduplication record is truncated or corrupt", null);

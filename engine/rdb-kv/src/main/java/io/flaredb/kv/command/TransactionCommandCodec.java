@@ -1,14 +1,14 @@
 package io.flaredb.kv.command;
+
 import static io.flaredb.kv.command.CommandCodec.getFlag;
+import static io.flaredb.kv.command.CommandCodec.getKey;
 import static io.flaredb.kv.command.CommandCodec.getList;
 import static io.flaredb.kv.command.CommandCodec.getRest;
-import static io.flaredb.kv.command.CommandCodec.getKey;
 
 import io.flaredb.bytes.Bytes;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
-import java.util.function.Function;
 
 /**
  * Encodes and decodes a {@link Command.TransactionCommand}, with the conventions of {@link
@@ -28,19 +28,25 @@ final class TransactionCommandCodec {
     static final byte FINISH = 52;
     static final byte DELETE_COMMIT_RECORDS = 53;
 
-
-
     private TransactionCommandCodec() {}
 
-    
-
-static EntryWriter put(EntryWriter out, Command.TransactionCommand command) {
-return switch (command) {
-case Command.Prepare prepare -> putId(out.u8(PREPARE), prepare.id()).key(prepare.anchor()).list(prepare.batch().steps(), CommandCodec::putStep).list(prepare.ranges(), EntryWriter::range).flag(prepare.reportsVersions());
-case Command.Decide(UUID id, var result, var participants) -> putId(out.u8(DECIDE), id).list(participants, EntryWriter::key).raw(Bytes.wrap(ResultCodec.encode(result)));
-case Command.Finish(UUID id, boolean commit) -> putId(out.u8(FINISH), id).flag(commit);
-case Command.DeleteCommitRecords(var ids) -> out.u8(DELETE_COMMIT_RECORDS).list(ids, TransactionCommandCodec::putId);
-};}
+    static EntryWriter put(EntryWriter out, Command.TransactionCommand command) {
+        return switch (command) {
+            case Command.Prepare prepare ->
+                    putId(out.u8(PREPARE), prepare.id())
+                            .key(prepare.anchor())
+                            .list(prepare.batch().steps(), CommandCodec::putStep)
+                            .list(prepare.ranges(), EntryWriter::range)
+                            .flag(prepare.reportsVersions());
+            case Command.Decide(UUID id, var result, var participants) ->
+                    putId(out.u8(DECIDE), id)
+                            .list(participants, EntryWriter::key)
+                            .raw(Bytes.wrap(ResultCodec.encode(result)));
+            case Command.Finish(UUID id, boolean commit) -> putId(out.u8(FINISH), id).flag(commit);
+            case Command.DeleteCommitRecords(var ids) ->
+                    out.u8(DELETE_COMMIT_RECORDS).list(ids, TransactionCommandCodec::putId);
+        };
+    }
 
     static Command get(byte tag, ByteBuffer in) {
         return switch (tag) {
@@ -55,9 +61,7 @@ case Command.DeleteCommitRecords(var ids) -> out.u8(DELETE_COMMIT_RECORDS).list(
                 UUID id = getId(in);
                 List<Bytes> participants = getList(in, CommandCodec::getKey);
                 yield new Command.Decide(
-                        id,
-                        ResultCodec.decode(getRest(in).unsafeArray()),
-                        participants);
+                        id, ResultCodec.decode(getRest(in).unsafeArray()), participants);
             }
             case FINISH -> new Command.Finish(getId(in), getFlag(in));
             case DELETE_COMMIT_RECORDS ->
@@ -66,15 +70,11 @@ case Command.DeleteCommitRecords(var ids) -> out.u8(DELETE_COMMIT_RECORDS).list(
         };
     }
 
-
-
-private static EntryWriter putId(EntryWriter out, UUID id) { return out.u64(id.getMostSignificantBits()).u64(id.getLeastSignificantBits()); }
+    private static EntryWriter putId(EntryWriter out, UUID id) {
+        return out.u64(id.getMostSignificantBits()).u64(id.getLeastSignificantBits());
+    }
 
     private static UUID getId(ByteBuffer in) {
         return new UUID(in.getLong(), in.getLong());
     }
-
-
-
-
 }

@@ -17,8 +17,6 @@ import java.util.List;
  */
 public record RestoreExecutor(StorageBatch batch) {
 
-
-
     public void execute(Command.Restore command) {
         RestorePhase phase = RestorePhase.of(batch);
         long current = batch.variable(RegionVariable.RESTORE_ATTEMPT);

@@ -1,5 +1,4 @@
 package io.flaredb.kv.apply;
-import io.flaredb.kv.command.RaftCommand;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -8,6 +7,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
@@ -147,7 +147,8 @@ class VersionRulesTest {
                     requests.expireIdle(before);
                     replicas.append(
                             (batch, index) -> {
-                                batch.beginEntry(index).execute(new RaftCommand.ExpireSessions(before));
+                                batch.beginEntry(index)
+                                        .execute(new RaftCommand.ExpireSessions(before));
                                 return "";
                             },
                             "");

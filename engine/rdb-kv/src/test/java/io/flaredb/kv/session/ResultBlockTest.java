@@ -1,5 +1,4 @@
 package io.flaredb.kv.session;
-import io.flaredb.kv.command.RaftCommand;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -10,6 +9,7 @@ import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
@@ -228,7 +228,9 @@ class ResultBlockTest extends StateMachineFixture {
                 batch.beginEntry(i + 1).apply(log.get(i).id(), 5_000, log.get(i).command());
             }
             batch.beginEntry(101)
-                    .execute(new RaftCommand.ExpireSessions(Long.MAX_VALUE)); // includes the results recorded in this batch
+                    .execute(
+                            new RaftCommand.ExpireSessions(
+                                    Long.MAX_VALUE)); // includes the results recorded in this batch
             batch.commit();
         }
         engine.replicas().flush();

@@ -1,5 +1,4 @@
 package io.flaredb.kv.session;
-import io.flaredb.kv.command.RaftCommand;
 
 import static io.flaredb.kv.command.ClientRequestId.NO_OWNER;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -10,6 +9,7 @@ import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.testlog.TestSeed;
 import java.util.Collections;

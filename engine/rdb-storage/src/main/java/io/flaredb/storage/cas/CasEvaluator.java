@@ -332,7 +332,8 @@ public final class CasEvaluator {
     private void addIndexChanges(WriteSet writes) {
         for (ExpiryUpdate update : expiryUpdates) {
             switch (update) {
-                case ExpiryUpdate.KeyChanged changed -> addIndexChange(writes, changed.key(), changed.after());
+                case ExpiryUpdate.KeyChanged changed ->
+                        addIndexChange(writes, changed.key(), changed.after());
                 case ExpiryUpdate.RangeDeleted(KeyRange range) ->
                         writes.add(new RangeDeletion(ColumnFamily.EXPIRY, range));
             }
@@ -340,11 +341,11 @@ public final class CasEvaluator {
     }
 
     private void addIndexChange(WriteSet writes, Bytes key, @Nullable KeyExpiry next) {
-byte[] entry = next == null ? null : CasRecord.encodeIndexEntry(toStored.expiry(key, next));
-writes.add(new Mutation(ColumnFamily.EXPIRY, key, entry));
-}
+        byte[] entry = next == null ? null : CasRecord.encodeIndexEntry(toStored.expiry(key, next));
+        writes.add(new Mutation(ColumnFamily.EXPIRY, key, entry));
+    }
 
-private long write(
+    private long write(
             Bytes key, CasHeader current, long version, Bytes value, ExpiryChange change) {
         KeyExpiry expiry = current.expiry();
         if (!(change instanceof ExpiryChange.Keep)) {

@@ -23,9 +23,9 @@ public sealed interface CasStep {
     }
 
     /** A step that deletes its key. */
-sealed interface Deletion extends CasStep {}
+    sealed interface Deletion extends CasStep {}
 
-/** A step that writes a value. */
+    /** A step that writes a value. */
     sealed interface Write extends CasStep {
         Bytes value();
     }

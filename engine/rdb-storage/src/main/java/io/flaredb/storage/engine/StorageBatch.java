@@ -311,7 +311,8 @@ public final class StorageBatch implements AutoCloseable {
     public CasBatchOutcome evaluate(List<CasStep> steps) {
         checkOpen();
         for (CasStep step : steps) {
-            checkEntry(step.key(), step instanceof CasStep.Write write ? write.value() : Bytes.EMPTY);
+            checkEntry(
+                    step.key(), step instanceof CasStep.Write write ? write.value() : Bytes.EMPTY);
         }
         return cas.evaluate(steps);
     }

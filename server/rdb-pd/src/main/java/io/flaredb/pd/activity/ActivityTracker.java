@@ -1,5 +1,6 @@
 package io.flaredb.pd.activity;
 
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -31,7 +32,7 @@ import java.util.concurrent.TimeUnit;
  */
 public final class ActivityTracker {
     /** Slightly less than the heartbeat interval, so that jitter does not skip a sample. */
-    private static final long INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1_900);
+    private static final long INTERVAL_NANOS = HeartbeatLimits.MAX_GAP.minusMillis(100).toNanos();
 
     /** How long the first sample waits for the reports of the remaining stores. */
     private static final long WARM_UP_NANOS = TimeUnit.SECONDS.toNanos(3);

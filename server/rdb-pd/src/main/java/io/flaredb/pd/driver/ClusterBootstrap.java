@@ -5,7 +5,6 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -48,10 +47,10 @@ final class ClusterBootstrap {
      * Handles one request. The change is empty if the cluster is already bootstrapped or needs more
      * stores.
      */
-    Change decide(ClusterState state, long storeId, BootstrapSpec layout) {
+    List<RawEntry> decide(ClusterState state, long storeId, BootstrapSpec layout) {
         if (state.isBootstrapped()) {
             waiting.clear();
-            return new Change(state, List.of());
+            return List.of();
         }
         waiting.keySet().removeIf(id -> !isUp.test(id));
         waiting.remove(storeId); // The new request supersedes the previous one.
@@ -69,7 +68,7 @@ final class ClusterBootstrap {
         });
         waiting.put(storeId, layout);
         if (waiting.size() < layout.replicas()) {
-            return new Change(state, List.of());
+            return List.of();
         }
         // More stores than replicas can be waiting if an earlier attempt to persist the regions
         // failed.
@@ -83,12 +82,12 @@ final class ClusterBootstrap {
                         .setReplicas(layout.replicas())
                         .clearPendingBootstrap()
                         .build();
-        ClusterState next = state.withInitialRegions(routes).withConfig(config);
+
         List<RawEntry> records = new ArrayList<>();
-        records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
+        records.add(MetadataCodec.nextPeerId(state, routes));
         records.add(MetadataCodec.config(config));
         routes.forEach(route -> records.add(MetadataCodec.region(route)));
-        return new Change(next, records);
+        return records;
     }
 
     /** Returns how many more stores must request this layout. */

@@ -84,7 +84,7 @@ final class ClusterMetrics {
         metrics.gauge(
                 "flaredb.backup.last.success.timestamp.seconds",
                 "When the last backup was completed, in seconds since 1970; 0 if there is none",
-                () -> metadata.lastBackupMillis() / 1e3);
+                () -> metadata.current().lastBackupMillis() / 1e3);
     }
 
     private static double countRegions(

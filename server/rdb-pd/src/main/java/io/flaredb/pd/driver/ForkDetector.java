@@ -4,7 +4,6 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.LogPosition;
@@ -72,14 +71,14 @@ final class ForkDetector {
         }
     }
 
-    private Change decide(ClusterState state, long storeId, PdCheckpoint seen) {
+    private List<RawEntry> decide(ClusterState state, long storeId, PdCheckpoint seen) {
         StoreRecord witness = state.stores().get(storeId);
         if (witness == null
                 || findingOf(witness).isPresent()
                 || seen.getGeneration() != metadata.generation()) {
-            return new Change(state, List.of());
+            return List.of();
         }
-        ClusterState next = state;
+
         List<RawEntry> records = new ArrayList<>();
         for (StoreRecord other : state.stores().values()) {
             LogPosition reached = seen.getLogPositionsMap().get(other.id());
@@ -91,7 +90,7 @@ final class ForkDetector {
                 StoreStats.Builder stats = witness.stats().toBuilder();
                 stats.addInconsistenciesBuilder().setDescription(FINDING.formatted(cause.get()));
                 StoreRecord forked = withStats(witness, stats);
-                return new Change(state.withStore(forked), List.of(MetadataCodec.store(forked)));
+                return List.of(MetadataCodec.store(forked));
             }
             LogPosition known = other.logPosition();
             if (reached.getRegistration() == known.getRegistration()
@@ -100,18 +99,18 @@ final class ForkDetector {
                         withStats(
                                 other,
                                 other.stats().toBuilder().setLogPosition(reached.getPosition()));
-                next = next.withStore(raised);
+
                 records.add(MetadataCodec.store(raised));
             }
         }
-        return new Change(next, records);
+        return records;
     }
 
     /** Returns why a store's registrations cannot follow a position that it has reached. */
     private static Optional<String> findContradiction(StoreRecord store, LogPosition reached) {
         String id = Long.toUnsignedString(store.id());
         List<LogPosition> since =
-                store.registrations().stream()
+                store.status().getRegistrationsList().stream()
                         .filter(each -> each.getRegistration() >= reached.getRegistration())
                         .toList();
         if (!since.isEmpty() && since.getFirst().getRegistration() > reached.getRegistration()) {
@@ -135,6 +134,6 @@ final class ForkDetector {
     }
 
     private static StoreRecord withStats(StoreRecord store, StoreStats.Builder stats) {
-        return store.withHeartbeat(stats.build(), store.lastHeartbeatMillis());
+        return store.with(next -> next.setStats(stats));
     }
 }

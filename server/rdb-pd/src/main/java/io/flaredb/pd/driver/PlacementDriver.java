@@ -2,6 +2,7 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.activity.ActivityTracker;
@@ -11,7 +12,6 @@ import io.flaredb.pd.execution.StepCoordinator;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.policy.PolicyPusher;
@@ -46,6 +46,7 @@ import io.flaredb.proto.pd.TrafficSample;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -77,7 +78,7 @@ public final class PlacementDriver implements AutoCloseable {
     private static final Duration TSO_AHEAD = Duration.ofSeconds(3);
 
     /** A store is up if it has sent a heartbeat within this time. */
-    private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration HEARTBEAT_TIMEOUT = HeartbeatLimits.STORE_TIMEOUT;
 
     /**
      * A store that waits for bootstrap sends five requests per second. After this timeout it is not
@@ -262,7 +263,9 @@ public final class PlacementDriver implements AutoCloseable {
     /** Implements RecordBackup of pdpb.proto. Blocks until the time is committed. */
     public RecordBackupResponse recordBackup(long requestClusterId) {
         requireCluster(requestClusterId);
-        state.persistLastBackup(environment.clock().currentTimeMillis());
+        // The time may decrease, so that a wrong clock has no lasting effect.
+        long nowMillis = environment.clock().currentTimeMillis();
+        state.change(current -> List.of(MetadataCodec.lastBackup(nowMillis)));
         return RecordBackupResponse.getDefaultInstance();
     }
 
@@ -310,7 +313,7 @@ public final class PlacementDriver implements AutoCloseable {
                 .build();
     }
 
-    private Change decide(StoreRegistration registration, ClusterState current) {
+    private List<RawEntry> decide(StoreRegistration registration, ClusterState current) {
         return registration.decide(
                 current,
                 clusterId,
@@ -331,16 +334,16 @@ public final class PlacementDriver implements AutoCloseable {
         requireCluster(request.getClusterId());
         BootstrapSpec spec = ClusterBootstrap.specOf(request, state.current().config());
         long storeId = request.getStoreId();
-        requireIncarnation(requireStore(state.current(), storeId), request.getIncarnation());
+        requireIncarnation(state.current().requireStore(storeId), request.getIncarnation());
         liveness.recordHeartbeat(storeId);
         waiting.recordHeartbeat(storeId);
         BootstrapResponse.Builder response = BootstrapResponse.newBuilder();
         ClusterState after =
                 state.change(current -> {
-                    Change change = bootstrap.decide(current, storeId, spec);
+                    List<RawEntry> records = bootstrap.decide(current, storeId, spec);
                     response.setMissingStores(
-                            change.next().isBootstrapped() ? 0 : bootstrap.missing(spec));
-                    return change;
+                            current.isBootstrapped() ? 0 : bootstrap.missing(spec));
+                    return records;
                 });
         return response.setBootstrapped(after.isBootstrapped())
                 .addAllRegions(after.regionsOn(storeId).toList())
@@ -350,10 +353,8 @@ public final class PlacementDriver implements AutoCloseable {
     /** Allocates a peer ID. IDs are never 0 and are never reused, even after a restart. */
     public long allocatePeerId() {
         ClusterState after =
-                state.change(current -> {
-                    ClusterState next = current.withPeerIdAllocated();
-                    return new Change(next, List.of(MetadataCodec.nextPeerId(next.nextPeerId())));
-                });
+                state.change(
+                        current -> List.of(MetadataCodec.nextPeerId(current.nextPeerId() + 1)));
         return after.nextPeerId() - 1;
     }
 
@@ -392,11 +393,10 @@ public final class PlacementDriver implements AutoCloseable {
         ClusterState after =
                 state.change(current ->
                         storeMonitor.decideHeartbeat(
-                                current,
                                 requireActive(current, request.getStoreId()),
                                 request,
                                 environment.clock().currentTimeMillis()));
-        StoreRecord store = requireStore(after, request.getStoreId());
+        StoreRecord store = after.requireStore(request.getStoreId());
         StoreHeartbeatResponse.Builder response =
                 StoreHeartbeatResponse.newBuilder()
                         .setLogPosition(store.stats().getLogPosition())
@@ -487,7 +487,7 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
         RequestLimits.checkAtMost(
-                "the number of heartbeats", requests.size(), RequestLimits.MAX_REGION_HEARTBEATS);
+                "the number of heartbeats", requests.size(), HeartbeatLimits.MAX_BATCH_REGIONS);
         try {
             return acceptRegionHeartbeats(requests);
         } catch (PlacementDriverException.InvalidRequest e) {
@@ -510,7 +510,7 @@ public final class PlacementDriver implements AutoCloseable {
         for (RegionHeartbeatRequest request : requests) {
             requireCluster(request.getClusterId());
             requireIncarnation(
-                    requireStore(state.current(), request.getLeader().getStoreId()),
+                    state.current().requireStore(request.getLeader().getStoreId()),
                     request.getIncarnation());
         }
         return regionHeartbeats.process(requests);
@@ -587,13 +587,12 @@ public final class PlacementDriver implements AutoCloseable {
     public void removeStore(long storeId) {
         state.change(current -> {
             if (current.wasRemoved(storeId)) {
-                return new Change(current, List.of());
+                return List.of();
             }
-            requireStore(current, storeId);
+            current.requireStore(storeId);
             StoreRemoval.requireUnused(
                     current, storeId, liveness::isDown, liveness::isUp, regionStats::hasLeader);
-            return new Change(
-                    current.withoutStore(storeId), List.of(MetadataCodec.removedStore(storeId)));
+            return List.of(MetadataCodec.removedStore(storeId));
         });
         liveness.forget(storeId);
         waiting.forget(storeId);
@@ -615,7 +614,7 @@ public final class PlacementDriver implements AutoCloseable {
      * @throws PlacementDriverException.NotFound if the store is not registered
      */
     public StoreStatus store(long storeId) {
-        return status(requireStore(state.current(), storeId));
+        return status(state.current().requireStore(storeId));
     }
 
     /** Returns the status of up to {@code limit} stores in ID order, starting at an unsigned ID. */
@@ -632,7 +631,7 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     private StoreStatus status(StoreRecord store) {
-        StoreStatus.Builder status = storeMonitor.status(store).toBuilder();
+        StoreStatus.Builder status = storeMonitor.status(store);
         activity.ratesOfStore(store.id()).ifPresent(status::setRates);
         return status.build();
     }
@@ -664,22 +663,13 @@ public final class PlacementDriver implements AutoCloseable {
         oracle.close();
     }
 
-    private static StoreRecord requireStore(ClusterState state, long id) {
-        StoreRecord store = state.stores().get(id);
-        if (store == null) {
-            throw new PlacementDriverException.NotFound(
-                    "no store %s is registered".formatted(Long.toUnsignedString(id)));
-        }
-        return store;
-    }
-
     private static StoreRecord requireActive(ClusterState state, long id) {
         if (state.wasRemoved(id)) {
             throw new PlacementDriverException.AddressTaken(
                     "store %s was removed; its data directory cannot be used again"
                             .formatted(Long.toUnsignedString(id)));
         }
-        StoreRecord store = requireStore(state, id);
+        StoreRecord store = state.requireStore(id);
         StoreRecord successor = state.stores().get(store.replacedBy());
         if (successor != null) {
             throw new PlacementDriverException.AddressTaken(
@@ -714,7 +704,7 @@ public final class PlacementDriver implements AutoCloseable {
 
     /** No RPC returns the incarnation, so only the process that registered the store knows it. */
     private static void requireIncarnation(StoreRecord store, long incarnation) {
-        if (store.incarnation() != incarnation) {
+        if (store.status().getIncarnation() != incarnation) {
             throw new PlacementDriverException.AddressTaken(
                     "store %s is also running in another process: %s"
                             .formatted(Long.toUnsignedString(store.id()), DUPLICATE_STORE_HINT));
@@ -729,7 +719,7 @@ public final class PlacementDriver implements AutoCloseable {
         for (Peer peer : route.getRegion().getPeersList()) {
             StoreRecord store = state.stores().get(peer.getStoreId());
             if (store != null) {
-                builder.addStores(store.descriptor());
+                builder.addStores(store.status().getStore());
             }
         }
         return builder.build();

@@ -4,7 +4,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
@@ -46,15 +45,15 @@ final class RangeChangeAssembler {
      * Returns the change that a descriptor completes, which may be empty, or throws if it is
      * invalid.
      */
-    Change decide(ClusterState state, Region region) {
+    List<RawEntry> decide(ClusterState state, Region region) {
         if (!isNewer(region, state)) {
-            return new Change(state, List.of());
+            return List.of();
         }
         RegionValidator.check(region, state);
         addWaiting(region);
         List<Region> cover = coverAround(region, state);
         cover.forEach(part -> waiting.remove(startOf(part)));
-        return cover.isEmpty() ? new Change(state, List.of()) : install(cover, state);
+        return cover.isEmpty() ? List.of() : install(cover, state);
     }
 
     /** The latest report wins, so that a false version cannot block the true descriptors. */
@@ -99,29 +98,25 @@ final class RangeChangeAssembler {
         return route != null && !ClusterState.startOf(route).equals(bound);
     }
 
-    private static Change install(List<Region> cover, ClusterState state) {
+    private static List<RawEntry> install(List<Region> cover, ClusterState state) {
         Set<Long> live = cover.stream().map(Region::getId).collect(Collectors.toSet());
         KeyRange range = new KeyRange(startOf(cover.getFirst()), endOf(cover.getLast()));
         List<RawEntry> records = new ArrayList<>();
-        var steps = new TreeMap<>(state.steps());
-        ClusterState next = state;
+
         for (RegionRoute replaced : state.regionsIn(range).toList()) {
             long id = replaced.getRegion().getId();
             if (!live.contains(id)) {
-                next = next.withoutRegion(replaced);
+
                 records.add(MetadataCodec.removedRegion(id));
-                if (steps.remove(id) != null) {
+                if (state.steps().containsKey(id)) {
                     records.add(MetadataCodec.endedStep(id));
                 }
             }
         }
-        for (Region region : cover) {
-            RegionRoute route = routeOf(region, state);
-            next = next.withRegion(route);
-            records.add(MetadataCodec.region(route));
-        }
-        records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
-        return new Change(next.withSteps(steps), records);
+        List<RegionRoute> routes = cover.stream().map(region -> routeOf(region, state)).toList();
+        routes.forEach(route -> records.add(MetadataCodec.region(route)));
+        records.add(MetadataCodec.nextPeerId(state, routes));
+        return records;
     }
 
     private static RegionRoute routeOf(Region region, ClusterState state) {

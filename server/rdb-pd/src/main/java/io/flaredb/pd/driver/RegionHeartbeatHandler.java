@@ -2,14 +2,12 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.storage.RawEntry;
-import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -33,11 +31,11 @@ final class RegionHeartbeatHandler {
      * @param overridesRoute whether to disregard the stored epoch and term; see {@link
      *     RouteDisputes}
      */
-    Change decide(ClusterState state, boolean overridesRoute) {
+    List<RawEntry> decide(ClusterState state, boolean overridesRoute) {
         Region region = heartbeat.getRegion();
         RegionRoute known = state.findRoute(region);
         if (known == null) { // merged away, or the other part of its split is still unknown
-            return new Change(state, List.of());
+            return List.of();
         }
         if (!region.getPeersList().contains(heartbeat.getLeader())) {
             throw RegionValidator.invalid(region, "its leader is not one of its peers");
@@ -49,16 +47,11 @@ final class RegionHeartbeatHandler {
                         overridesRoute && hasSameRange
                                 ? reportedRoute(state)
                                 : withRegion(known, state));
-        if (route.equals(known)) { // The common case; avoids copying the state.
-            return new Change(state, List.of());
-        }
-        ClusterState next = state.withRegion(route);
-        List<RawEntry> records = new ArrayList<>();
-        records.add(MetadataCodec.region(route));
-        if (next.nextPeerId() != state.nextPeerId()) {
-            records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
-        }
-        return new Change(next, records);
+        return route.equals(known)
+                ? List.of()
+                : List.of(
+                        MetadataCodec.region(route),
+                        MetadataCodec.nextPeerId(state, List.of(route)));
     }
 
     /** Returns whether the heartbeat came from the leader in the updated route. */

@@ -4,7 +4,6 @@ import io.flaredb.pd.activity.ActivityTracker;
 import io.flaredb.pd.execution.StepCoordinator;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
@@ -42,17 +41,17 @@ record RegionHeartbeatProcessor(
         return heartbeats.stream().map(heartbeat -> respond(after, heartbeat)).toList();
     }
 
-    private Change decide(ClusterState state, List<RegionHeartbeatRequest> heartbeats) {
+    private List<RawEntry> decide(ClusterState state, List<RegionHeartbeatRequest> heartbeats) {
         ClusterState next = state;
         List<RawEntry> records = new ArrayList<>();
         for (RegionHeartbeatRequest heartbeat : heartbeats) {
-            Change change =
+            List<RawEntry> change =
                     new RegionHeartbeatHandler(heartbeat)
                             .decide(next, disputes.overridesRoute(heartbeat));
-            next = change.next();
-            records.addAll(change.records());
+            next = next.after(change);
+            records.addAll(change);
         }
-        return new Change(next, records);
+        return records;
     }
 
     private RegionHeartbeatResponse respond(ClusterState state, RegionHeartbeatRequest heartbeat) {

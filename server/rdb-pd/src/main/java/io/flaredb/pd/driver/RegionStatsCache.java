@@ -1,6 +1,7 @@
 package io.flaredb.pd.driver;
 
 import com.google.common.math.LongMath;
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.schedule.RegionLoad;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -14,7 +15,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -29,7 +29,8 @@ final class RegionStatsCache {
      * A follower that reports no leader may itself be cut off. Its report counts only if the leader
      * has been silent for this long, which is more than the default heartbeat interval.
      */
-    private static final long LEADER_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(3);
+    private static final long LEADER_SILENCE_NANOS =
+            HeartbeatLimits.MAX_GAP.plusSeconds(1).toNanos();
 
     /** The time constant of the average request rate. A short burst must not move a leader. */
     private static final double RATE_SMOOTHING_NANOS = 30e9;

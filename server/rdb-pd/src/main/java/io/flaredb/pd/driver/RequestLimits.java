@@ -1,8 +1,13 @@
 package io.flaredb.pd.driver;
 
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_CHANGED_REGIONS;
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_SERVICES;
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
+
 import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.PlacementDriverException;
-import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -21,7 +26,6 @@ final class RequestLimits {
     static final int MAX_ADDRESS_LENGTH = 260;
 
     static final int MAX_STORES = 4_096;
-    static final int MAX_REGION_HEARTBEATS = 128;
 
     /** Terms, indexes, log positions and sizes never come close to this value. */
     private static final long MAX_COUNTER = 1L << 62;
@@ -32,7 +36,7 @@ final class RequestLimits {
     private static final int MAX_DESCRIPTOR_BYTES = 16 * 1024;
 
     private static final int MAX_STATS_BYTES = 320;
-    private static final int MAX_SERVICES = 64;
+
     private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
     private static final int MAX_INCONSISTENCY_BYTES = 512;
@@ -40,10 +44,6 @@ final class RequestLimits {
     private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
     private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
 
-    private static final int MAX_LEADERLESS_REGIONS = 4_096;
-    private static final int MAX_CHANGED_REGIONS = 64;
-
-    private static final int MAX_STEP_ERROR_LENGTH = 512;
     private static final int MIN_TRAFFIC_MILLIS = 1_000;
     private static final int MAX_TRAFFIC_REGIONS = 4_096;
     private static final int MAX_LATENCY_BUCKETS = 1_024;
@@ -85,7 +85,9 @@ final class RequestLimits {
 
     private static void checkInconsistencies(List<Inconsistency> findings) {
         checkAtMost(
-                "the number of inconsistencies", findings.size(), StoreRecord.MAX_INCONSISTENCIES);
+                "the number of inconsistencies",
+                findings.size(),
+                HeartbeatLimits.MAX_INCONSISTENCIES);
         for (Inconsistency finding : findings) {
             checkSize("inconsistency", finding, MAX_INCONSISTENCY_BYTES);
             if (!DESCRIPTION.matcher(finding.getDescription()).matches()) {

@@ -12,14 +12,12 @@ import io.flaredb.pd.metadata.AdmittedSplit;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
-import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
@@ -95,13 +93,8 @@ final class SplitPolicy {
     }
 
     void set(SetRegionSettingRequest request) {
-        metadata.change(state -> {
-            ClusterConfig config =
-                    state.config().toBuilder()
-                            .setRegionSettings(changedSettings(state, request))
-                            .build();
-            return new Change(state.withConfig(config), List.of(MetadataCodec.config(config)));
-        });
+        metadata.changeConfig(state ->
+                state.config().toBuilder().setRegionSettings(changedSettings(state, request)));
     }
 
     private RegionSettings changedSettings(ClusterState state, SetRegionSettingRequest request) {
@@ -204,17 +197,16 @@ final class SplitPolicy {
         metadata.change(state -> {
             checkSplitKey(state, parent, key);
             child.setRegionId(state.nextPeerId());
-            ClusterState next = state.withPeerIdAllocated();
+            long nextId = state.nextPeerId() + 1;
             for (Peer peer : parent.getPeersList()) {
                 checkHasRoom(state.stores().get(peer.getStoreId()));
-                child.addPeers(peer.toBuilder().setId(next.nextPeerId()));
-                next = next.withPeerIdAllocated();
+                child.addPeers(peer.toBuilder().setId(nextId++));
             }
             long version = parent.getEpoch().getVersion();
             List<RawEntry> records =
                     admit(new AdmittedSplit(child.getRegionId(), version, key), state);
-            records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
-            return new Change(next, records);
+            records.add(MetadataCodec.nextPeerId(nextId));
+            return records;
         });
         return child.build();
     }

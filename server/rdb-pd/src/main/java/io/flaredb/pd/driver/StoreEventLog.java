@@ -57,7 +57,7 @@ final class StoreEventLog {
             StoreRecord before = stores.get(store.id());
             if (before == null) {
                 report(Level.INFO, "{} has joined the cluster", describe(store));
-            } else if (before.incarnation() != store.incarnation()) {
+            } else if (before.status().getIncarnation() != store.status().getIncarnation()) {
                 report(Level.INFO, "{} has restarted", describe(store));
             }
             if (before != null && before.lifecycle() != store.lifecycle()) {

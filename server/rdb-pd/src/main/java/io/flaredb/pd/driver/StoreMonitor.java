@@ -1,14 +1,13 @@
 package io.flaredb.pd.driver;
 
 import io.flaredb.pd.PdOptions;
-import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -64,20 +63,19 @@ final class StoreMonitor {
      * store, the store's ability to write, its impairment, its inconsistencies, its services or its
      * version has changed.
      */
-    Change decideHeartbeat(
-            ClusterState state,
-            StoreRecord store,
-            StoreHeartbeatRequest heartbeat,
-            long nowMillis) {
+    List<RawEntry> decideHeartbeat(
+            StoreRecord store, StoreHeartbeatRequest heartbeat, long nowMillis) {
         StoreStats stats = heartbeat.getStats();
         latest.put(store.id(), new Heartbeat(stats, nowMillis));
         StoreRecord updated =
                 store.withHeartbeat(stats, nowMillis)
-                        .withVersion(
-                                heartbeat.hasVersion() ? heartbeat.getVersion() : store.version());
+                        .with(next ->
+                                heartbeat.hasVersion()
+                                        ? next.setVersion(heartbeat.getVersion())
+                                        : next);
         boolean isUnchanged =
                 store.hasStats()
-                        && updated.version().equals(store.version())
+                        && updated.status().getVersion().equals(store.status().getVersion())
                         && updated.stats().getLogPosition() == store.stats().getLogPosition()
                         && stats.getImpairment().isEmpty()
                                 == store.stats().getImpairment().isEmpty()
@@ -85,9 +83,7 @@ final class StoreMonitor {
                                 .equals(store.stats().getInconsistenciesList())
                         && stats.getServiceUrlsMap().equals(store.stats().getServiceUrlsMap())
                         && stats.getWritable() == store.stats().getWritable();
-        return isUnchanged
-                ? new Change(state, List.of())
-                : new Change(state.withStore(updated), List.of(MetadataCodec.store(updated)));
+        return isUnchanged ? List.of() : List.of(MetadataCodec.store(updated));
     }
 
     /** Returns a stored record with the time and statistics of the store's latest heartbeat. */
@@ -103,21 +99,14 @@ final class StoreMonitor {
         latest.remove(storeId);
     }
 
-    StoreStatus status(StoreRecord stored) {
+    StoreStatus.Builder status(StoreRecord stored) {
         StoreRecord store = withLatestHeartbeat(stored);
+        // The incarnation proves a store's identity, so it must stay secret.
         StoreStatus.Builder status =
-                StoreStatus.newBuilder()
-                        .setStore(store.descriptor())
-                        .setState(stateOf(store.id()))
-                        .setLifecycle(store.lifecycle())
-                        .setPdCandidate(store.pdCandidate())
-                        .setVersion(store.version())
-                        .putAllLabels(store.labels())
-                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
-                        .setReplacedBy(store.replacedBy());
-        if (store.hasStats()) {
-            status.setStats(store.stats());
-        }
-        return status.build();
+                store.status().toBuilder()
+                        .clearIncarnation()
+                        .clearRegistrations()
+                        .setState(stateOf(store.id()));
+        return store.hasStats() ? status : status.clearStats();
     }
 }

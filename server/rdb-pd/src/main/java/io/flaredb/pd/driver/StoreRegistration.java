@@ -1,14 +1,11 @@
 package io.flaredb.pd.driver;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.label.StoreLabels;
-import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
@@ -19,7 +16,6 @@ import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.UUID;
 import java.util.function.LongPredicate;
 import java.util.function.UnaryOperator;
@@ -50,27 +46,9 @@ import org.slf4j.LoggerFactory;
  * peer moves are not undone. If a new peer has been added and the old one not yet removed, the
  * region keeps both.
  *
- * @param clusterId the cluster ID in the store's data directory, or 0 on first registration
- * @param storeId the store ID in the store's data directory, or 0 on first registration
  * @param address the canonical address; empty for an embedded store
- * @param logPosition the store's durable log position, or 0 if not reported
- * @param allowDataLoss whether to accept a log position below one that the store reported earlier
- * @param incarnation identifies the store's process, or 0 if not reported
- * @param labels the validated labels
- * @param pdCandidate whether the process can also run a member of the placement driver
- * @param version the release of the process
  */
-record StoreRegistration(
-        UUID uuid,
-        long clusterId,
-        long storeId,
-        String address,
-        long logPosition,
-        boolean allowDataLoss,
-        long incarnation,
-        Map<String, String> labels,
-        boolean pdCandidate,
-        NodeVersion version) {
+record StoreRegistration(RegisterStoreRequest request, UUID uuid, String address) {
     private static final Logger LOG = LoggerFactory.getLogger(StoreRegistration.class);
 
     /** Validates a request. */
@@ -82,25 +60,14 @@ record StoreRegistration(
         }
         RequestLimits.checkLogPosition(request.getLogPosition());
         RequestLimits.check(request.getVersion());
-        return new StoreRegistration(
-                UuidBytes.decode(request.getStoreUuid().toByteArray()),
-                request.getClusterId(),
-                request.getStoreId(),
-                canonical(request.getAddress()),
-                request.getLogPosition(),
-                request.getAllowDataLoss(),
-                request.getIncarnation(),
-                validLabels(request),
-                request.getPdCandidate(),
-                request.getVersion());
-    }
-
-    private static Map<String, String> validLabels(RegisterStoreRequest request) {
+        String address = canonical(request.getAddress());
         try {
-            return StoreLabels.copyOf(request.getLabelsMap());
+            StoreLabels.copyOf(request.getLabelsMap());
         } catch (IllegalArgumentException e) {
             throw new PlacementDriverException.InvalidRequest(String.valueOf(e.getMessage()));
         }
+        return new StoreRegistration(
+                request, UuidBytes.decode(request.getStoreUuid().toByteArray()), address);
     }
 
     /**
@@ -109,7 +76,7 @@ record StoreRegistration(
      * @param isDown tests whether a store has missed heartbeats for {@code heartbeatTimeout}
      * @param withLatestHeartbeat adds a heartbeat that was not persisted to a record
      */
-    Change decide(
+    List<RawEntry> decide(
             ClusterState state,
             long ourClusterId,
             long nowMillis,
@@ -117,13 +84,15 @@ record StoreRegistration(
             UnaryOperator<StoreRecord> withLatestHeartbeat,
             Duration heartbeatTimeout) {
         StoreRecord known = state.storeOf(uuid);
-        if (clusterId == ourClusterId && state.recovery().lostStoreIds().contains(storeId)) {
+        long storeId = request.getStoreId();
+        if (request.getClusterId() == ourClusterId
+                && state.recovery().lostStoreIds().contains(storeId)) {
             throw new PlacementDriverException.WrongCluster(
                     "store %s was declared lost by 'flaredb recover'; its data directory cannot be used again, so start with a new one"
                             .formatted(Long.toUnsignedString(storeId)));
         }
         checkIdentity(known, ourClusterId);
-        String tooOld = ClusterVersion.findProblem(version, state.clusterVersion());
+        String tooOld = ClusterVersion.findProblem(request.getVersion(), state.clusterVersion());
         if (tooOld != null) {
             throw new PlacementDriverException.VersionMismatch("this store " + tooOld);
         }
@@ -140,7 +109,7 @@ record StoreRegistration(
         if (owner != null && known == null) {
             checkReplaceable(owner, state);
         }
-        ClusterState next = state;
+
         List<RawEntry> records = new ArrayList<>();
         StoreRecord before =
                 known == null
@@ -149,33 +118,27 @@ record StoreRegistration(
         // A store that is opened embedded keeps its address for when it runs as a server again.
         StoreRecord store =
                 before.registered(
-                                address.isEmpty() ? before.address() : address,
-                                nowMillis,
-                                incarnation,
-                                logPosition)
-                        .withLabels(labels)
-                        .withPdCandidate(pdCandidate)
-                        .withVersion(version);
+                        address.isEmpty() ? before.address() : address, nowMillis, request);
         if (owner != null) {
             StoreRecord displaced =
                     owner.displaced(
                             replacesOwner(known, owner, state) ? store.id() : owner.replacedBy());
-            next = next.withStore(displaced);
+
             records.add(MetadataCodec.store(displaced));
         }
-        next = next.withStore(store);
+
         records.add(MetadataCodec.store(store));
         if (known == null) {
-            records.add(MetadataCodec.nextStoreId(next.nextStoreId()));
+            records.add(MetadataCodec.nextStoreId(store.id() + 1));
         }
         if (hasLostData) { // Raft terms may have been rolled back too, so reset the known leaders.
             for (Region region : state.regionsOn(store.id()).toList()) {
                 RegionRoute withoutLeader = RegionRoute.newBuilder().setRegion(region).build();
-                next = next.withRegion(withoutLeader);
+
                 records.add(MetadataCodec.region(withoutLeader));
             }
         }
-        return new Change(next, records);
+        return records;
     }
 
     /**
@@ -190,7 +153,7 @@ record StoreRegistration(
     /** Rejects a new store whose address belongs to another store. */
     void checkReplacesNoStore(ClusterState state, long ourClusterId) {
         StoreRecord owner = otherOwner(state);
-        if (owner != null && clusterId == 0 && state.storeOf(uuid) == null) {
+        if (owner != null && request.getClusterId() == 0 && state.storeOf(uuid) == null) {
             throw new PlacementDriverException.WrongCluster(
                     "the directory is new, but address %s is registered to store %s of cluster %s; start with that store's data directory or at another address. If its data is lost, start with --replace"
                             .formatted(
@@ -201,6 +164,8 @@ record StoreRegistration(
     }
 
     private void checkIdentity(@Nullable StoreRecord known, long ourClusterId) {
+        long clusterId = request.getClusterId();
+        long storeId = request.getStoreId();
         if (clusterId != 0 && clusterId != ourClusterId) {
             throw new PlacementDriverException.WrongCluster(
                     "data directory belongs to cluster %s, but this placement driver serves cluster %s"
@@ -235,6 +200,7 @@ record StoreRegistration(
      * @return true if data was lost and the request allows that
      */
     private boolean hasLostData(StoreRecord known) {
+        long logPosition = request.getLogPosition();
         if (logPosition == 0
                 || Long.compareUnsigned(logPosition, known.stats().getLogPosition()) >= 0) {
             return false;
@@ -243,7 +209,7 @@ record StoreRegistration(
                 "data directory of store %s has lost acknowledged writes"
                                 .formatted(Long.toUnsignedString(known.id()))
                         + ": it was restored from an older copy, or its disk lost synced data";
-        if (!allowDataLoss) {
+        if (!request.getAllowDataLoss()) {
             throw new PlacementDriverException.WrongCluster(
                     lost
                             + ". Keep this directory, because it may hold the last copy of a region."
@@ -265,20 +231,18 @@ record StoreRegistration(
      * store.
      */
     private void checkReplaceable(StoreRecord owner, ClusterState state) {
-        state.regionsIn(KeyRange.ALL)
-                .map(RegionRoute::getRegion)
-                .filter(region -> lacksQuorumWithout(region, owner, state))
-                .findFirst()
-                .ifPresent(region -> {
-                    throw new PlacementDriverException.WrongCluster(
-                            ("address %s is registered to store %s, and region"
-                                            + " %s has no quorum without that store: start with"
-                                            + " its data directory. If the directory is lost, run 'flaredb recover regions' first")
-                                    .formatted(
-                                            address,
-                                            Long.toUnsignedString(owner.id()),
-                                            Long.toUnsignedString(region.getId())));
-                });
+        for (Region region : state.regionsOn(owner.id()).toList()) {
+            if (lacksQuorumWithout(region, owner, state)) {
+                throw new PlacementDriverException.WrongCluster(
+                        ("address %s is registered to store %s, and region"
+                                        + " %s has no quorum without that store: start with"
+                                        + " its data directory. If the directory is lost, run 'flaredb recover regions' first")
+                                .formatted(
+                                        address,
+                                        Long.toUnsignedString(owner.id()),
+                                        Long.toUnsignedString(region.getId())));
+            }
+        }
     }
 
     private static boolean lacksQuorumWithout(
@@ -289,7 +253,7 @@ record StoreRegistration(
                         .filter(id -> id != owner.id())
                         .filter(id -> !isReplaced(state.stores().get(id)))
                         .count();
-        return stores.contains(owner.id()) && others <= stores.size() / 2;
+        return others <= stores.size() / 2;
     }
 
     private static boolean isReplaced(@Nullable StoreRecord store) {
@@ -307,7 +271,7 @@ record StoreRegistration(
                         .formatted(
                                 address,
                                 Long.toUnsignedString(owner.id()),
-                                Math.max(0, nowMillis - owner.lastHeartbeatMillis()) / 1e3,
+                                Math.max(0, nowMillis - owner.status().getLastHeartbeatMs()) / 1e3,
                                 heartbeatTimeout.toSeconds()));
     }
 

@@ -3,12 +3,9 @@ package io.flaredb.pd.driver;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
-import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.NodeVersion;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -38,7 +35,7 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
             return;
         }
         Map<Long, NodeVersion> members = probeMembers.get();
-        AtomicBoolean raised = new AtomicBoolean();
+
         ClusterState after =
                 metadata.change(state -> {
                     int version =
@@ -49,14 +46,11 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
                                                     members.getOrDefault(
                                                             member.getId(),
                                                             NodeVersion.getDefaultInstance())));
-                    raised.set(version > state.clusterVersion());
-                    return raised.get()
-                            ? new Change(
-                                    state.withClusterVersion(version),
-                                    List.of(MetadataCodec.clusterVersion(version)))
-                            : new Change(state, List.of());
+                    return version > state.clusterVersion()
+                            ? List.of(MetadataCodec.clusterVersion(version))
+                            : List.of();
                 });
-        if (raised.get()) {
+        if (after.clusterVersion() > before.clusterVersion()) {
             LOG.info(
                     "raised the cluster version from {} to {}, because all stores and PD members support it; older releases can no longer join",
                     before.clusterVersion(),
@@ -73,7 +67,9 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
     }
 
     private int commonVersion(ClusterState state, Stream<NodeVersion> members) {
-        return Stream.concat(state.stores().values().stream().map(StoreRecord::version), members)
+        return Stream.concat(
+                        state.stores().values().stream().map(store -> store.status().getVersion()),
+                        members)
                 .mapToInt(NodeVersion::getMaxClusterVersion)
                 .reduce(own.getMaxClusterVersion(), Math::min);
     }

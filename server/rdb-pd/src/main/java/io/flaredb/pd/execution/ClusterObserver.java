@@ -1,5 +1,6 @@
 package io.flaredb.pd.execution;
 
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.ClusterView;
@@ -162,7 +163,7 @@ final class ClusterObserver {
             if (reported.isEmpty() || store(state, store.id()).liveness() == Liveness.DOWN) {
                 continue;
             }
-            boolean mayOmitSome = reported.size() == StoreRecord.MAX_INCONSISTENCIES;
+            boolean mayOmitSome = reported.size() == HeartbeatLimits.MAX_INCONSISTENCIES;
             for (RegionRoute route : state.regions().values()) {
                 Region region = route.getRegion();
                 if ((mayOmitSome || reported.contains(region.getId()))

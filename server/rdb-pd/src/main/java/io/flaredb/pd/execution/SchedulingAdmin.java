@@ -6,7 +6,6 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.Schedulers;
@@ -106,10 +105,7 @@ public final class SchedulingAdmin {
             } else {
                 names.remove(name);
             }
-            return state.config().toBuilder()
-                    .clearPausedSchedulers()
-                    .addAllPausedSchedulers(names)
-                    .build();
+            return state.config().toBuilder().clearPausedSchedulers().addAllPausedSchedulers(names);
         });
     }
 
@@ -141,8 +137,7 @@ public final class SchedulingAdmin {
             return config.toBuilder()
                     .setReplicas(replicas)
                     .setRemovingSurplus(
-                            config.getRemovingSurplus() || replicas < config.getReplicas())
-                    .build();
+                            config.getRemovingSurplus() || replicas < config.getReplicas());
         });
     }
 
@@ -154,21 +149,27 @@ public final class SchedulingAdmin {
      *     remain, or too few nodes for the PD members
      */
     public void decommission(long storeId) {
-        change(state -> {
-            StoreRecord store = requireStore(state, storeId);
-            int needed = Math.max(1, state.config().getReplicas());
-            int missing = missingStores(state, storeId, needed);
-            if (store.isActive() && missing > 0) {
-                throw new PlacementDriverException.NotEnoughStores(
-                        "cannot decommission store %s: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; add a store first"
-                                .formatted(
-                                        Long.toUnsignedString(storeId), needed, needed - missing));
-            }
-            if (store.isActive() && store.pdCandidate() && state.config().getPdMembers() > 0) {
-                checkMemberHostsRemain(state, storeId);
-            }
-            return withLifecycle(state, store, SchedulingRound.drainingLifecycle(state, store));
-        });
+        changeLifecycle(
+                storeId,
+                state -> {
+                    StoreRecord store = state.requireStore(storeId);
+                    int needed = Math.max(1, state.config().getReplicas());
+                    int missing = missingStores(state, storeId, needed);
+                    if (store.isActive() && missing > 0) {
+                        throw new PlacementDriverException.NotEnoughStores(
+                                "cannot decommission store %s: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; add a store first"
+                                        .formatted(
+                                                Long.toUnsignedString(storeId),
+                                                needed,
+                                                needed - missing));
+                    }
+                    if (store.isActive()
+                            && store.status().getPdCandidate()
+                            && state.config().getPdMembers() > 0) {
+                        checkMemberHostsRemain(state, storeId);
+                    }
+                    return SchedulingRound.drainingLifecycle(state, store);
+                });
     }
 
     /**
@@ -183,7 +184,7 @@ public final class SchedulingAdmin {
         long nodes =
                 coordinator.observer().storesAssumedUp(state).stream()
                         .filter(other -> other.id() != storeId && other.canReceive())
-                        .filter(other -> requireStore(state, other.id()).pdCandidate())
+                        .filter(other -> state.requireStore(other.id()).status().getPdCandidate())
                         .count();
         long standalone =
                 members.stream()
@@ -206,11 +207,7 @@ public final class SchedulingAdmin {
      * @throws PlacementDriverException.NotFound if the store is not registered
      */
     public void cancelDecommission(long storeId) {
-        change(state ->
-                withLifecycle(
-                        state,
-                        requireStore(state, storeId),
-                        StoreLifecycle.STORE_LIFECYCLE_ACTIVE));
+        changeLifecycle(storeId, state -> StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
     }
 
     /** Returns how many more usable stores the replicas need, not counting one store. */
@@ -219,30 +216,16 @@ public final class SchedulingAdmin {
                 exceptStoreId, coordinator.observer().storesAssumedUp(state), replicas);
     }
 
-    private static Change withLifecycle(
-            ClusterState state, StoreRecord store, StoreLifecycle lifecycle) {
-        StoreRecord updated = store.withLifecycle(lifecycle);
-        return new Change(state.withStore(updated), List.of(MetadataCodec.store(updated)));
+    private void changeConfig(Function<ClusterState, ClusterConfig.Builder> decision) {
+        metadata.changeConfig(decision);
+        coordinator.requestRound();
     }
 
-    private static StoreRecord requireStore(ClusterState state, long id) {
-        StoreRecord store = state.stores().get(id);
-        if (store == null) {
-            throw new PlacementDriverException.NotFound(
-                    "no store %s is registered".formatted(Long.toUnsignedString(id)));
-        }
-        return store;
-    }
-
-    private void changeConfig(Function<ClusterState, ClusterConfig> decision) {
-        change(state -> {
-            ClusterConfig config = decision.apply(state);
-            return new Change(state.withConfig(config), List.of(MetadataCodec.config(config)));
+    private void changeLifecycle(long storeId, Function<ClusterState, StoreLifecycle> decision) {
+        metadata.change(state -> {
+            StoreRecord store = state.requireStore(storeId);
+            return List.of(MetadataCodec.store(store.withLifecycle(decision.apply(state))));
         });
-    }
-
-    private void change(Function<ClusterState, Change> decision) {
-        metadata.change(decision);
         coordinator.requestRound();
     }
 }

@@ -2,7 +2,6 @@ package io.flaredb.pd.execution;
 
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.Schedulers;
 import io.flaredb.pd.schedule.Step;
@@ -12,9 +11,9 @@ import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
-import java.util.NavigableMap;
-import java.util.TreeMap;
+import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -25,44 +24,39 @@ final class SchedulingRound {
     private static final LogBurstLimiter START_LOG =
             new LogBurstLimiter(log, Level.INFO, "started scheduler steps");
 
-    private final List<RawEntry> records = new ArrayList<>();
-    private ClusterState state;
+    private SchedulingRound() {}
 
-    private SchedulingRound(ClusterState state) {
-        this.state = state;
+    static List<RawEntry> decide(ClusterState state, ClusterObserver observer, long nowMillis) {
+        List<RawEntry> records =
+                startSteps(state, Schedulers.plan(observer.cluster(state)), nowMillis);
+        ClusterState started = state.after(records);
+        for (StoreRecord store : started.stores().values()) {
+            StoreLifecycle lifecycle =
+                    store.isActive() ? store.lifecycle() : drainingLifecycle(started, store);
+            if (lifecycle != store.lifecycle()) {
+                records.add(MetadataCodec.store(store.withLifecycle(lifecycle)));
+            }
+        }
+        if (hasRemovedSurplus(started)) {
+            records.add(
+                    MetadataCodec.config(
+                            started.config().toBuilder().clearRemovingSurplus().build()));
+        }
+        return records;
     }
 
-    static Change decide(ClusterState state, ClusterObserver observer, long nowMillis) {
-        SchedulingRound round = new SchedulingRound(state);
-        round.startSteps(Schedulers.plan(observer.cluster(state)), nowMillis);
-        round.updateLifecycles();
-        round.endSurplusRemoval();
-        return new Change(round.state, round.records);
-    }
-
-    private void startSteps(List<Step> planned, long nowMillis) {
-        NavigableMap<Long, ScheduledStep> steps = new TreeMap<>(state.steps());
+    private static List<RawEntry> startSteps(
+            ClusterState state, List<Step> planned, long nowMillis) {
+        List<RawEntry> records = new ArrayList<>();
+        Set<Long> busyRegions = new HashSet<>(state.steps().keySet());
         for (Step step : planned) {
-            ScheduledStep stored = StepMapper.toProto(step, nowMillis);
-            if (steps.putIfAbsent(step.regionId(), stored) == null) {
+            if (busyRegions.add(step.regionId())) {
+                ScheduledStep stored = StepMapper.toProto(step, nowMillis);
                 START_LOG.log("{}: started", describe(stored));
                 records.add(MetadataCodec.step(stored));
             }
         }
-        state = state.withSteps(steps);
-    }
-
-    private void updateLifecycles() {
-        for (StoreRecord store : state.stores().values()) {
-            if (store.isActive()) {
-                continue;
-            }
-            StoreRecord updated = store.withLifecycle(drainingLifecycle(state, store));
-            if (!updated.equals(store)) {
-                state = state.withStore(updated);
-                records.add(MetadataCodec.store(updated));
-            }
-        }
+        return records;
     }
 
     /** Returns the lifecycle of a store that an operator has decommissioned. */
@@ -80,21 +74,18 @@ final class SchedulingRound {
     /** Returns whether the store's process runs a PD member that the leader replaces by itself. */
     private static boolean runsManagedMember(ClusterState state, StoreRecord store) {
         return state.config().getPdMembers() > 0
-                && store.pdCandidate()
+                && store.status().getPdCandidate()
                 && state.members().members().stream()
                         .anyMatch(member -> member.getAddress().equals(store.address()));
     }
 
-    private void endSurplusRemoval() {
+    private static boolean hasRemovedSurplus(ClusterState state) {
         ClusterConfig config = state.config();
-        if (config.getRemovingSurplus()
+        return config.getRemovingSurplus()
                 && state.steps().isEmpty()
                 && state.regions().values().stream()
-                        .allMatch(route ->
-                                route.getRegion().getPeersCount() <= config.getReplicas())) {
-            state = state.withConfig(config.toBuilder().clearRemovingSurplus().build());
-            records.add(MetadataCodec.config(state.config()));
-        }
+                        .allMatch(
+                                route -> route.getRegion().getPeersCount() <= config.getReplicas());
     }
 
     /** Describes a step for the log. */

@@ -3,7 +3,6 @@ package io.flaredb.pd.execution;
 import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -21,8 +20,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
-import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -186,8 +183,8 @@ public final class StepCoordinator {
                         : new StepAction.Abandon("this version cannot execute it");
         RegionHeartbeatResponse.Builder response = RegionHeartbeatResponse.newBuilder();
         switch (action) {
-            case StepAction.Wait unused -> {}
-            case StepAction.Finish unused -> {
+            case StepAction.Wait() -> {}
+            case StepAction.Finish() -> {
                 end(step, "finished");
                 events.stepFinished(step);
                 if (step.getKind() == StepKind.STEP_KIND_MERGE) {
@@ -262,11 +259,7 @@ public final class StepCoordinator {
 
     private void end(ScheduledStep step, String outcome) {
         long regionId = step.getRegionId();
-        metadata.change(state -> {
-            NavigableMap<Long, ScheduledStep> steps = new TreeMap<>(state.steps());
-            steps.remove(regionId);
-            return new Change(state.withSteps(steps), List.of(MetadataCodec.endedStep(regionId)));
-        });
+        metadata.change(state -> List.of(MetadataCodec.endedStep(regionId)));
         attempts.remove(regionId);
         END_LOG.log("{}: {}", SchedulingRound.describe(step), outcome);
     }

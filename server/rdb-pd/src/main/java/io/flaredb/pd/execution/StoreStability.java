@@ -1,5 +1,6 @@
 package io.flaredb.pd.execution;
 
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -13,7 +14,7 @@ import java.util.function.LongSupplier;
  */
 public final class StoreStability {
     /** Long enough for a store to report its regions, or to be disconnected if it has stopped. */
-    static final Duration SETTLING_TIME = Duration.ofSeconds(10);
+    static final Duration SETTLING_TIME = HeartbeatLimits.STORE_TIMEOUT;
 
     private static final Duration PENALTY = Duration.ofMinutes(1);
 

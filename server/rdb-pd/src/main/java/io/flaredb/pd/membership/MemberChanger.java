@@ -5,7 +5,6 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.VersionUpgrade;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.replication.LeaderTerm;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.meta.NodeVersion;
@@ -83,10 +82,7 @@ final class MemberChanger {
             }
         }
         if (!probes.isEmpty()) { // A second sample keeps a short pause from counting as a failure.
-            probes.values()
-                    .forEach(probe -> {
-                        var unused = probe.await();
-                    });
+            probes.values().forEach(OneShotCall::await);
             alive.addAll(aliveVoters());
         }
         Set<Long> voters = voters();
@@ -278,9 +274,8 @@ final class MemberChanger {
             return list.with(id, address);
         });
         OneShotCall<CreateMemberResponse> call =
-                OneShotCall.start(
+                node.call(
                         HostAndPort.parse(address),
-                        node.options().environment().channelCredentials(),
                         PdMembershipGrpc.getCreateMemberMethod(),
                         CreateMemberRequest.newBuilder()
                                 .setClusterId(node.clusterId())
@@ -398,11 +393,7 @@ final class MemberChanger {
 
     private void changeList(UnaryOperator<MemberList> change) {
         term.metadata()
-                .change(state -> {
-                    MemberList next = change.apply(state.members());
-                    return new Change(
-                            state.withMembers(next), List.of(MetadataCodec.members(next)));
-                });
+                .change(state -> List.of(MetadataCodec.members(change.apply(state.members()))));
     }
 
     private Set<Long> voters() {

@@ -27,9 +27,8 @@ record MemberProber(PdNode node) {
         if (self.hasResponder()) {
             request.setSender(self.getResponder());
         }
-        return OneShotCall.start(
+        return node.call(
                 HostAndPort.parse(address),
-                node.options().environment().channelCredentials(),
                 PdMembershipGrpc.getProbeMemberMethod(),
                 request.build(),
                 TIMEOUT);

@@ -4,12 +4,19 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.replication.LeaderTerm;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.pd.AddMemberRequest;
+import io.flaredb.proto.pd.AddMemberResponse;
 import io.flaredb.proto.pd.CreateMemberRequest;
+import io.flaredb.proto.pd.CreateMemberResponse;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.ListMembersResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ProbeMemberRequest;
 import io.flaredb.proto.pd.ProbeMemberResponse;
+import io.flaredb.proto.pd.RemoveMemberRequest;
+import io.flaredb.proto.pd.RemoveMemberResponse;
+import io.flaredb.proto.pd.TransferPdLeaderRequest;
+import io.flaredb.proto.pd.TransferPdLeaderResponse;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.grpc.Status;
 import java.time.Duration;
@@ -17,7 +24,7 @@ import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
-import java.util.function.Function;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -158,38 +165,33 @@ public final class MembershipManager implements AutoCloseable {
      *
      * @param isCancelled tested before the change begins, which may be after another change
      */
-    public PdMember add(String address, BooleanSupplier isCancelled) {
-        String canonical = MemberProber.canonical(address);
-        return change(isCancelled, changer -> changer.add(canonical));
+    public AddMemberResponse add(AddMemberRequest request, BooleanSupplier isCancelled) {
+        String address = MemberProber.canonical(request.getAddress());
+        AddMemberResponse.Builder response = AddMemberResponse.newBuilder();
+        change(isCancelled, changer -> response.setMember(changer.add(address)));
+        return response.build();
     }
 
     /** Removes a member. Idempotent. Leader only. */
-    public void remove(long memberId, BooleanSupplier isCancelled) {
-        change(
-                isCancelled,
-                changer -> {
-                    changer.remove(memberId);
-                    return memberId;
-                });
+    public RemoveMemberResponse remove(RemoveMemberRequest request, BooleanSupplier isCancelled) {
+        change(isCancelled, changer -> changer.remove(request.getMemberId()));
+        return RemoveMemberResponse.getDefaultInstance();
     }
 
     /** Makes a member the leader. Idempotent. Leader only. */
-    public void transferLeadership(long memberId, BooleanSupplier isCancelled) {
-        change(
-                isCancelled,
-                changer -> {
-                    changer.transferLeadership(memberId);
-                    return memberId;
-                });
+    public TransferPdLeaderResponse transferLeadership(
+            TransferPdLeaderRequest request, BooleanSupplier isCancelled) {
+        change(isCancelled, changer -> changer.transferLeadership(request.getMemberId()));
+        return TransferPdLeaderResponse.getDefaultInstance();
     }
 
-    private <T> T change(BooleanSupplier isCancelled, Function<MemberChanger, T> work) {
+    private void change(BooleanSupplier isCancelled, Consumer<MemberChanger> work) {
         changeLock.lock();
         try {
             if (isCancelled.getAsBoolean()) {
                 throw Status.CANCELLED.asRuntimeException();
             }
-            return work.apply(new MemberChanger(node, node.leaderTerm()));
+            work.accept(new MemberChanger(node, node.leaderTerm()));
         } finally {
             changeLock.unlock();
         }
@@ -216,7 +218,7 @@ public final class MembershipManager implements AutoCloseable {
     }
 
     /** Initializes this process as a new member, at the request of the leader. */
-    public void createMember(CreateMemberRequest request) {
+    public CreateMemberResponse createMember(CreateMemberRequest request) {
         List<PdMember> members = request.getMembersList();
         if (members.size() < 2 || members.size() > MemberChanger.MAX_MEMBERS) {
             throw new IllegalArgumentException(
@@ -243,6 +245,7 @@ public final class MembershipManager implements AutoCloseable {
                 "this server is now {} of cluster {}",
                 MemberChanger.name(request.getMemberId()),
                 Long.toUnsignedString(request.getClusterId()));
+        return CreateMemberResponse.getDefaultInstance();
     }
 
     /** Keeps the leader of another cluster from claiming this process. */

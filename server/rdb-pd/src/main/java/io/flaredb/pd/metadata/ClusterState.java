@@ -2,17 +2,16 @@ package io.flaredb.pd.metadata;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
-import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.storage.RawEntry;
 import java.util.Collection;
 import java.util.List;
 import java.util.NavigableMap;
-import java.util.Optional;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -20,8 +19,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * An immutable snapshot of the placement driver's store and region metadata.
  *
- * <p>Readers need no lock. A change copies the affected map, except for the routes, which share
- * their structure.
+ * <p>Readers need no lock. A change copies the maps, except for the routes, which share their
+ * structure.
  *
  * @param nextStoreId the next store ID to allocate, unsigned
  * @param nextPeerId the next peer ID to allocate, unsigned; greater than every peer ID ever used
@@ -32,6 +31,8 @@ import org.jspecify.annotations.Nullable;
  * @param members the members of the placement driver
  * @param recovery the state of unsafe region recoveries
  * @param clusterVersion the version that every store and member supports; it never decreases
+ * @param policy the users and roles
+ * @param lastBackupMillis when the last backup was completed, in milliseconds since 1970, or 0
  */
 public record ClusterState(
         long nextStoreId,
@@ -42,25 +43,9 @@ public record ClusterState(
         NavigableMap<Long, ScheduledStep> steps,
         MemberList members,
         RecoveryState recovery,
-        int clusterVersion) {
-
-    /** Creates a state with default settings, no steps in flight and no members. */
-    public ClusterState(
-            long nextStoreId,
-            long nextPeerId,
-            NavigableMap<Long, StoreRecord> stores,
-            NavigableMap<Bytes, RegionRoute> regions) {
-        this(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                RouteTable.of(regions.values()),
-                ClusterConfig.getDefaultInstance(),
-                new TreeMap<>(Long::compareUnsigned),
-                MemberList.EMPTY,
-                RecoveryState.NONE,
-                ClusterVersion.LATEST);
-    }
+        int clusterVersion,
+        PolicyState policy,
+        long lastBackupMillis) {
 
     /** Returns whether the initial regions have been created. */
     public boolean isBootstrapped() {
@@ -68,11 +53,17 @@ public record ClusterState(
     }
 
     public @Nullable StoreRecord storeOf(UUID uuid) {
-        return first(stores.values().stream().filter(store -> store.uuid().equals(uuid)));
+        return stores.values().stream()
+                .filter(store -> store.uuid().equals(uuid))
+                .findFirst()
+                .orElse(null);
     }
 
     public @Nullable StoreRecord storeAt(String address) {
-        return first(stores.values().stream().filter(store -> store.address().equals(address)));
+        return stores.values().stream()
+                .filter(store -> store.address().equals(address))
+                .findFirst()
+                .orElse(null);
     }
 
     /** Returns the stored route with this region's ID. */
@@ -126,150 +117,33 @@ public record ClusterState(
                 .takeWhile(route -> !rangeOf(route.getRegion()).intersect(range).isEmpty());
     }
 
-    public ClusterState withStore(StoreRecord store) {
-        NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
-        changed.put(store.id(), store);
-        boolean isNew = store.id() == nextStoreId;
-        return new ClusterState(
-                isNew ? nextStoreId + 1 : nextStoreId,
-                nextPeerId,
-                changed,
-                regions,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
+    /**
+     * Returns the state that results from committing entries of {@link MetadataCodec}. The leader
+     * and its followers both derive their state this way, so the two cannot differ.
+     *
+     * @throws IllegalStateException if an entry has an unknown key or a malformed value
+     */
+    public ClusterState after(List<RawEntry> records) {
+        if (records.isEmpty()) {
+            return this;
+        }
+        MetadataCodec.StateBuilder next = new MetadataCodec.StateBuilder(this);
+        records.forEach(next::add);
+        return next.build();
     }
 
-    /** Removes a store. Its ID is never reused. */
-    public ClusterState withoutStore(long id) {
-        NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
-        changed.remove(id);
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                changed,
-                regions,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    public ClusterState withRegion(RegionRoute route) {
-        RouteTable changed = regions.with(route);
-        return new ClusterState(
-                nextStoreId,
-                nextPeerIdAfter(nextPeerId, List.of(route)),
-                stores,
-                changed,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    public ClusterState withoutRegion(RegionRoute route) {
-        RouteTable changed = regions.without(route.getRegion().getId());
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                changed,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    public ClusterState withInitialRegions(List<RegionRoute> routes) {
-        RouteTable first = RouteTable.of(routes);
-        return new ClusterState(
-                nextStoreId,
-                nextPeerIdAfter(nextPeerId, routes),
-                stores,
-                first,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
-    public ClusterState withPeerIdAllocated() {
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId + 1,
-                stores,
-                regions,
-                config,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    public ClusterState withConfig(ClusterConfig changed) {
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                regions,
-                changed,
-                steps,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    /** Replaces all steps in flight. */
-    public ClusterState withSteps(NavigableMap<Long, ScheduledStep> changed) {
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                regions,
-                config,
-                changed,
-                members,
-                recovery,
-                clusterVersion);
-    }
-
-    public ClusterState withRecovery(RecoveryState changed) {
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                regions,
-                config,
-                steps,
-                members,
-                changed,
-                clusterVersion);
-    }
-
-    public ClusterState withClusterVersion(int raised) {
-        return new ClusterState(
-                nextStoreId, nextPeerId, stores, regions, config, steps, members, recovery, raised);
-    }
-
-    public ClusterState withMembers(MemberList changed) {
-        return new ClusterState(
-                nextStoreId,
-                nextPeerId,
-                stores,
-                regions,
-                config,
-                steps,
-                changed,
-                recovery,
-                clusterVersion);
+    /**
+     * Returns a registered store.
+     *
+     * @throws PlacementDriverException.NotFound if there is none with this ID
+     */
+    public StoreRecord requireStore(long id) {
+        StoreRecord store = stores.get(id);
+        if (store == null) {
+            throw new PlacementDriverException.NotFound(
+                    "no store %s is registered".formatted(Long.toUnsignedString(id)));
+        }
+        return store;
     }
 
     /**
@@ -296,10 +170,5 @@ public record ClusterState(
         return new KeyRange(
                 Bytes.wrap(region.getStartKey().toByteArray()),
                 Bytes.wrap(region.getEndKey().toByteArray()));
-    }
-
-    private static <T> @Nullable T first(Stream<T> stream) {
-        Optional<T> found = stream.findFirst();
-        return found.isPresent() ? found.get() : null;
     }
 }

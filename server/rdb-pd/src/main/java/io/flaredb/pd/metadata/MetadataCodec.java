@@ -20,7 +20,6 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -85,6 +84,11 @@ public final class MetadataCodec {
         return new RawEntry(NEXT_PEER_ID, u64(id));
     }
 
+    /** Returns the entry that keeps the routes' peer IDs allocated after the routes are deleted. */
+    public static RawEntry nextPeerId(ClusterState state, List<RegionRoute> routes) {
+        return nextPeerId(ClusterState.nextPeerIdAfter(state.nextPeerId(), routes));
+    }
+
     public static RawEntry nextStoreId(long id) {
         return new RawEntry(NEXT_STORE_ID, u64(id));
     }
@@ -136,7 +140,7 @@ public final class MetadataCodec {
                                 .toByteArray()));
     }
 
-    static RawEntry lastBackup(long millis) {
+    public static RawEntry lastBackup(long millis) {
         return new RawEntry(LAST_BACKUP, u64(millis));
     }
 
@@ -192,20 +196,7 @@ public final class MetadataCodec {
     }
 
     public static RawEntry store(StoreRecord store) {
-        byte[] status =
-                StoreStatus.newBuilder()
-                        .setStore(store.descriptor())
-                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
-                        .setStats(store.stats())
-                        .setReplacedBy(store.replacedBy())
-                        .setIncarnation(store.incarnation())
-                        .putAllLabels(store.labels())
-                        .setLifecycle(store.lifecycle())
-                        .setPdCandidate(store.pdCandidate())
-                        .setVersion(store.version())
-                        .addAllRegistrations(store.registrations())
-                        .build()
-                        .toByteArray();
+        byte[] status = store.status().toByteArray();
         byte[] value =
                 ByteBuffer.allocate(UuidBytes.LENGTH + status.length)
                         .put(UuidBytes.encode(store.uuid()))
@@ -267,13 +258,35 @@ public final class MetadataCodec {
         private long nextStoreId = 1;
         private long nextPeerId = 1;
         private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
-        private RecoveryState recovery = RecoveryState.NONE; // without the pending recoveries
+        private RecoveryState recovery = RecoveryState.NONE; // its pending recoveries are ignored
         private long tsoHighWaterMark;
         private long lastBackupMillis;
         private int clusterVersion;
         private MemberList members = MemberList.EMPTY;
         private PolicyState policy = PolicyState.EMPTY;
         private List<EventRecord> events = List.of();
+
+        /** Starts without metadata. */
+        public StateBuilder() {}
+
+        /**
+         * Starts from a state, without the parts that a state lacks: the splits, events and
+         * timestamps.
+         */
+        StateBuilder(ClusterState base) {
+            nextStoreId = base.nextStoreId();
+            nextPeerId = base.nextPeerId();
+            stores.putAll(base.stores());
+            regions = base.regions();
+            config = base.config();
+            steps.putAll(base.steps());
+            members = base.members();
+            recovery = base.recovery();
+            recoveries.putAll(base.recovery().pending());
+            clusterVersion = base.clusterVersion();
+            policy = base.policy();
+            lastBackupMillis = base.lastBackupMillis();
+        }
 
         /**
          * Adds an entry.
@@ -354,24 +367,12 @@ public final class MetadataCodec {
             }
         }
 
-        public PolicyState policy() {
-            return policy;
-        }
-
         List<EventRecord> events() {
             return events;
         }
 
-        long lastBackupMillis() {
-            return lastBackupMillis;
-        }
-
         public long tsoHighWaterMark() {
             return tsoHighWaterMark;
-        }
-
-        public MemberList members() {
-            return members;
         }
 
         /** Returns a copy of the state, which later entries do not change. */
@@ -388,7 +389,9 @@ public final class MetadataCodec {
                     new TreeMap<>(steps),
                     members,
                     recovery.withPending(recoveries),
-                    clusterVersion);
+                    clusterVersion,
+                    policy,
+                    lastBackupMillis);
         }
 
         /** Returns the median replica count, or 0 if there are no regions. */
@@ -443,19 +446,7 @@ public final class MetadataCodec {
         StoreStatus status =
                 StoreStatus.parser()
                         .parseFrom(value, UuidBytes.LENGTH, value.length - UuidBytes.LENGTH);
-        return new StoreRecord(
-                status.getStore().getId(),
-                uuid,
-                status.getStore().getAddress(),
-                status.getLastHeartbeatMs(),
-                status.getStats(),
-                status.getReplacedBy(),
-                status.getIncarnation(),
-                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
-                status.getLifecycle(),
-                status.getPdCandidate(),
-                status.getVersion(),
-                status.getRegistrationsList());
+        return new StoreRecord(uuid, status);
     }
 
     /**

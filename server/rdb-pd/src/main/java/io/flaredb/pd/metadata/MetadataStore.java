@@ -5,6 +5,7 @@ import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.storage.RawEntry;
@@ -22,14 +23,6 @@ import java.util.function.UnaryOperator;
  * based on a state that lacks it.
  */
 public final class MetadataStore implements HighWaterMarkStore {
-    /**
-     * The result of a decision.
-     *
-     * @param next the new state
-     * @param records the entries that must be committed before {@code next} is published; may be
-     *     empty. An entry with an empty value deletes its key
-     */
-    public record Change(ClusterState next, List<RawEntry> records) {}
 
     private final MetadataLog log;
     private final List<AdmittedSplit> inheritedSplits;
@@ -39,12 +32,6 @@ public final class MetadataStore implements HighWaterMarkStore {
 
     /** Written only while holding the lock. */
     private volatile ClusterState state;
-
-    /** Written only while holding the lock. */
-    private volatile PolicyState policy;
-
-    /** Written only while holding the lock. */
-    private volatile long lastBackupMillis;
 
     private volatile long highWaterMark;
     private volatile List<EventRecord> events;
@@ -58,9 +45,9 @@ public final class MetadataStore implements HighWaterMarkStore {
         this.log = log;
         this.inheritedSplits = committed.admittedSplits();
         this.state = committed.build();
-        this.policy = committed.policy();
+
         this.events = committed.events();
-        this.lastBackupMillis = committed.lastBackupMillis();
+
         this.highWaterMark = committed.tsoHighWaterMark();
     }
 
@@ -73,47 +60,49 @@ public final class MetadataStore implements HighWaterMarkStore {
      * Computes a change from the current state, commits it and publishes it. The change is durable
      * on a quorum when this method returns.
      *
-     * @param decision computes the change, or throws to reject the request and leave the state
-     *     unchanged
+     * @param decision returns the entries to commit, which may be none, or throws to reject the
+     *     request and leave the state unchanged
      * @return the new state
      * @throws PlacementDriverException.NotLeader if the term has ended; nothing was written
      * @throws PlacementDriverException.Unavailable if the write fails
      * @throws PlacementDriverException.InvalidRequest if an entry is too large
      */
-    public ClusterState change(Function<ClusterState, Change> decision) {
+    public ClusterState change(Function<ClusterState, List<RawEntry>> decision) {
         writeLock.lock();
         try {
             log.checkOpen();
-            Change change = decision.apply(state);
-            if (!change.records().isEmpty()) {
-                log.commit(change.records());
+            List<RawEntry> records = decision.apply(state);
+            ClusterState next = state.after(records);
+            if (!records.isEmpty()) {
+                log.commit(records);
             }
-            state = change.next();
-            return change.next();
+            state = next;
+            return next;
         } finally {
             writeLock.unlock();
         }
+    }
+
+    /** Like {@link #change}, for the cluster's settings. */
+    public void changeConfig(Function<ClusterState, ClusterConfig.Builder> decision) {
+        change(current -> List.of(MetadataCodec.config(decision.apply(current).build())));
     }
 
     /** Returns the latest committed users and roles without blocking. */
     public AccessPolicy policy() {
-        return policy.policy();
+        return state.policy().policy();
     }
 
     /** Like {@link #change}, for the users and roles. Returns the new policy. */
     public AccessPolicy changePolicy(UnaryOperator<PolicyState> decision) {
-        writeLock.lock();
-        try {
-            log.checkOpen();
-            PolicyState next = decision.apply(policy);
-            if (!next.equals(policy)) {
-                log.commit(List.of(MetadataCodec.accessPolicy(next)));
-                policy = next;
-            }
-            return next.policy();
-        } finally {
-            writeLock.unlock();
-        }
+        ClusterState after =
+                change(current -> {
+                    PolicyState next = decision.apply(current.policy());
+                    return next.equals(current.policy())
+                            ? List.of()
+                            : List.of(MetadataCodec.accessPolicy(next));
+                });
+        return after.policy().policy();
     }
 
     /** Returns the splits that earlier leaders have admitted, oldest first. */
@@ -134,24 +123,6 @@ public final class MetadataStore implements HighWaterMarkStore {
         if (!next.equals(events)) {
             log.commit(List.of(MetadataCodec.events(next)));
             events = next;
-        }
-    }
-
-    /** Returns when the last backup was completed, in milliseconds since 1970, or 0. */
-    public long lastBackupMillis() {
-        return lastBackupMillis;
-    }
-
-    /**
-     * Commits the time of a backup. It may decrease, so that a wrong clock has no lasting effect.
-     */
-    public void persistLastBackup(long millis) {
-        writeLock.lock();
-        try {
-            log.commit(List.of(MetadataCodec.lastBackup(millis)));
-            lastBackupMillis = millis;
-        } finally {
-            writeLock.unlock();
         }
     }
 
@@ -177,10 +148,10 @@ public final class MetadataStore implements HighWaterMarkStore {
             checkpoint
                     .putLogPositions(store.id(), store.logPosition())
                     .addStoresBuilder()
-                    .setStore(store.descriptor())
+                    .setStore(store.status().getStore())
                     .setReplacedBy(store.replacedBy())
                     .setLifecycle(store.lifecycle())
-                    .setVersion(store.version());
+                    .setVersion(store.status().getVersion());
         }
         return checkpoint.build();
     }

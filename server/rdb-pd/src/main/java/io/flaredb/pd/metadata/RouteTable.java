@@ -5,7 +5,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.pd.RegionRoute;
 import java.util.AbstractMap;
 import java.util.AbstractSet;
-import java.util.Collection;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.Set;
@@ -31,14 +30,6 @@ public final class RouteTable extends AbstractMap<Bytes, RegionRoute> {
         this.byStart = byStart;
         this.byId = byId;
         this.size = size;
-    }
-
-    static RouteTable of(Collection<RegionRoute> routes) {
-        RouteTable table = EMPTY;
-        for (RegionRoute route : routes) {
-            table = table.with(route);
-        }
-        return table;
     }
 
     public @Nullable RegionRoute find(long regionId) {

@@ -27,7 +27,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 
@@ -39,8 +38,6 @@ public final class PolicyAdmin {
     private final MetadataStore metadata;
     private final LongConsumer requireCluster;
     private final LongSupplier wallClock;
-
-    private record Edit(long clusterId, long requestId, Consumer<PolicyEditor> action) {}
 
     /**
      * Creates the operations of a term.
@@ -92,18 +89,18 @@ public final class PolicyAdmin {
      * @return the current policy
      */
     public AccessPolicy change(Message request, String caller) {
-        Edit edit = editOf(request, caller);
-        requireCluster.accept(edit.clusterId());
+        requireCluster.accept(longField(request, "cluster_id"));
+        long requestId = longField(request, "request_id");
         return metadata.changePolicy(state -> {
-            if (state.hasApplied(edit.requestId())) {
+            if (state.hasApplied(requestId)) {
                 return state;
             }
             PolicyEditor editor = new PolicyEditor(state.policy(), wallClock.getAsLong());
-            edit.action().accept(editor);
+            edit(editor, request, caller);
             AccessPolicy changed = editor.finish();
             return request instanceof ImportPolicyRequest r && r.getValidateOnly()
                     ? state
-                    : state.with(changed, edit.requestId());
+                    : state.with(changed, requestId);
         });
     }
 
@@ -138,72 +135,34 @@ public final class PolicyAdmin {
         return CreateTokenResponse.newBuilder().setToken(token.toBuilder().clearSha256()).build();
     }
 
-    private static Edit editOf(Message request, String caller) {
-        return switch (request) {
-            case ImportPolicyRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.importPolicy(r.getPolicy(), caller));
-            case CreateUserRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.createUser(r.getUser(), r.getRolesList()));
-            case DeleteUserRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.deleteUser(r.getUser()));
-            case GrantRoleRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.grantRole(r.getUser(), r.getRole()));
-            case RevokeRoleRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.revokeRole(r.getUser(), r.getRole()));
+    /** Returns a 64-bit field that several types of requests have under the same name. */
+    public static long longField(Message request, String name) {
+        var field = request.getDescriptorForType().findFieldByName(name);
+        if (field == null) {
+            throw new IllegalArgumentException(
+                    request.getDescriptorForType().getName() + " has no field " + name);
+        }
+        return (Long) request.getField(field);
+    }
+
+    private static void edit(PolicyEditor editor, Message request, String caller) {
+        switch (request) {
+            case ImportPolicyRequest r -> editor.importPolicy(r.getPolicy(), caller);
+            case CreateUserRequest r -> editor.createUser(r.getUser(), r.getRolesList());
+            case DeleteUserRequest r -> editor.deleteUser(r.getUser());
+            case GrantRoleRequest r -> editor.grantRole(r.getUser(), r.getRole());
+            case RevokeRoleRequest r -> editor.revokeRole(r.getUser(), r.getRole());
             case CreateTokenRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor ->
-                                    editor.createToken(
-                                            r.getUser(),
-                                            r.getTokenId(),
-                                            r.getSha256(),
-                                            r.getTtlMs()));
-            case RevokeTokenRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.revokeToken(r.getTokenId()));
-            case CreateRoleRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.createRole(r.getRole()));
-            case DeleteRoleRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.deleteRole(r.getRole()));
-            case GrantPermissionRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.grantPermission(r.getRole(), r.getGrant()));
-            case RevokePermissionRequest r ->
-                    new Edit(
-                            r.getClusterId(),
-                            r.getRequestId(),
-                            editor -> editor.revokePermission(r.getRole(), r.getGrant()));
+                    editor.createToken(r.getUser(), r.getTokenId(), r.getSha256(), r.getTtlMs());
+            case RevokeTokenRequest r -> editor.revokeToken(r.getTokenId());
+            case CreateRoleRequest r -> editor.createRole(r.getRole());
+            case DeleteRoleRequest r -> editor.deleteRole(r.getRole());
+            case GrantPermissionRequest r -> editor.grantPermission(r.getRole(), r.getGrant());
+            case RevokePermissionRequest r -> editor.revokePermission(r.getRole(), r.getGrant());
             default ->
                     throw new IllegalArgumentException(
                             request.getDescriptorForType().getName()
                                     + " does not change the access policy");
-        };
+        }
     }
 }

@@ -115,9 +115,8 @@ public final class GenerationMonitor implements AutoCloseable {
                 sample.stream()
                         .limit(limit)
                         .map(address ->
-                                OneShotCall.start(
+                                node.call(
                                         address,
-                                        node.options().environment().channelCredentials(),
                                         StoreCheckpointGrpc.getGetGenerationMethod(),
                                         GetGenerationRequest.getDefaultInstance(),
                                         TIMEOUT))

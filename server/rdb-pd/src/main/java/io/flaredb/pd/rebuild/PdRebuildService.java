@@ -276,12 +276,7 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
 
     private <Q, R> OneShotCall<R> call(
             HostAndPort address, MethodDescriptor<Q, R> method, Q request) {
-        return OneShotCall.start(
-                address,
-                node.options().environment().channelCredentials(),
-                method,
-                request,
-                STORE_TIMEOUT);
+        return node.call(address, method, request, STORE_TIMEOUT);
     }
 
     private long nowMillis() {

@@ -10,7 +10,6 @@ import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.proto.auth.AccessPolicy;
-import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -438,34 +437,29 @@ final class RebuildPlan {
             RegisterStoreRequest own = registrations.get(id);
             StoreRecord store =
                     own == null
-                            ? new StoreRecord(id, UUID.randomUUID(), address, 0)
-                                    .registered(
-                                            address,
-                                            0,
-                                            new SecureRandom().nextLong(1, Long.MAX_VALUE),
-                                            0)
+                            ? lostStore(status)
                             : new StoreRecord(
                                             id,
                                             UuidBytes.decode(own.getStoreUuid().toByteArray()),
                                             address,
-                                            nowMillis)
-                                    .registered(
-                                            address,
-                                            nowMillis,
-                                            own.getIncarnation(),
-                                            own.getLogPosition())
-                                    .withLabels(StoreLabels.copyOf(own.getLabelsMap()))
-                                    .withPdCandidate(own.getPdCandidate());
+                                            0)
+                                    .registered(address, nowMillis, own);
             if (status.getReplacedBy() != 0) {
                 store = store.displaced(status.getReplacedBy());
             }
-            records.add(
-                    MetadataCodec.store(
-                            store.withLifecycle(status.getLifecycle())
-                                    .withVersion(
-                                            own == null ? status.getVersion() : own.getVersion())));
+            records.add(MetadataCodec.store(store.withLifecycle(status.getLifecycle())));
         });
         return records;
+    }
+
+    private static StoreRecord lostStore(StoreStatus known) {
+        String address = known.getStore().getAddress();
+        var unknownProcess =
+                RegisterStoreRequest.newBuilder()
+                        .setIncarnation(new SecureRandom().nextLong(1, Long.MAX_VALUE))
+                        .setVersion(known.getVersion());
+        return new StoreRecord(known.getStore().getId(), UUID.randomUUID(), address, 0)
+                .registered(address, 0, unknownProcess.build());
     }
 
     static StatusRuntimeException rejected(String description) {

@@ -5,7 +5,6 @@ import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.storage.engine.StorageEngine;
@@ -46,11 +45,9 @@ public final class LeaderTerm {
             MetadataCodec.forEachPage(engine, log::commit);
             // A replica count that was derived from the regions must not change with them.
             metadata.change(state ->
-                    new Change(
-                            state,
-                            state.isBootstrapped()
-                                    ? List.of(MetadataCodec.config(state.config()))
-                                    : List.of()));
+                    state.isBootstrapped()
+                            ? List.of(MetadataCodec.config(state.config()))
+                            : List.of());
         }
         recordSelf(metadata, log.group().self().storeId(), address);
         return new LeaderTerm(
@@ -67,11 +64,9 @@ public final class LeaderTerm {
                     recorded == null
                             ? members.members().isEmpty()
                             : !address.isEmpty() && !address.equals(recorded.getAddress());
-            if (!isOutdated) {
-                return new Change(state, List.of());
-            }
-            MemberList next = members.with(self, address);
-            return new Change(state.withMembers(next), List.of(MetadataCodec.members(next)));
+            return isOutdated
+                    ? List.of(MetadataCodec.members(members.with(self, address)))
+                    : List.of();
         });
     }
 

@@ -1,9 +1,7 @@
 package io.flaredb.pd.replication;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.metadata.ClusterState;
-import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataCodec.StateBuilder;
 import io.flaredb.raft.Entry;
@@ -17,7 +15,6 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Applies the placement driver's Raft log to the storage engine, and keeps the applied metadata in
@@ -29,12 +26,7 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
     private final MemberAddresses addresses;
     private final AccessControl accessControl;
 
-    @GuardedBy("this")
-    private StateBuilder applied;
-
-    /** Built on demand, because most changes are never read on a follower. */
-    @GuardedBy("this")
-    private @Nullable ClusterState state;
+    private volatile ClusterState applied; // written by the thread that applies the log
 
     MetadataStateMachine(
             StorageEngine engine,
@@ -45,28 +37,20 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
         this.engine = engine;
         this.group = group;
         this.addresses = addresses;
-        this.applied = MetadataCodec.load(engine);
-        enforcePolicy();
-    }
-
-    /** Returns the revision of the applied access policy. */
-    synchronized long policyRevision() {
-        return applied.policy().policy().getRevision();
+        this.applied = MetadataCodec.load(engine).build();
+        enforcePolicy(applied);
     }
 
     /** Without a member list, this member has no metadata yet and does not know the policy. */
-    private synchronized void enforcePolicy() {
-        if (!applied.members().members().isEmpty()) {
-            accessControl.update(applied.policy().policy());
+    private void enforcePolicy(ClusterState next) {
+        if (!next.members().members().isEmpty()) {
+            accessControl.update(next.policy().policy());
         }
     }
 
     /** Returns the applied metadata. Any thread may call this method; it does no I/O. */
-    synchronized ClusterState current() {
-        if (state == null) {
-            state = applied.build();
-        }
-        return state;
+    ClusterState current() {
+        return applied;
     }
 
     @Override
@@ -91,22 +75,16 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
                 }
             }
             // The addresses are stored first: after a crash, only unflushed entries are replayed.
-            MemberList changed = publish(records);
-            if (changed != null) {
-                addresses.update(changed);
+            ClusterState next = applied.after(records);
+            boolean membersChanged = !next.members().equals(applied.members());
+            enforcePolicy(next);
+            applied = next;
+            if (membersChanged) {
+                addresses.update(next.members());
             }
             batch.commit();
         }
         return results;
-    }
-
-    /** Returns the member list if the records have changed it. */
-    private synchronized @Nullable MemberList publish(List<RawEntry> records) {
-        MemberList before = applied.members();
-        records.forEach(applied::add);
-        enforcePolicy();
-        state = null;
-        return applied.members().equals(before) ? null : applied.members();
     }
 
     /** A follower with little disk space keeps replicating, because the metadata is small. */
@@ -137,12 +115,9 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
 
     @Override
     public void onSnapshotInstalled(byte[] metadata) {
-        StateBuilder installed = MetadataCodec.load(engine);
+        ClusterState installed = MetadataCodec.load(engine).build();
         addresses.update(installed.members());
-        synchronized (this) {
-            applied = installed;
-            enforcePolicy();
-            state = null;
-        }
+        enforcePolicy(installed);
+        applied = installed;
     }
 }

@@ -20,6 +20,7 @@ import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
@@ -31,6 +32,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
+import io.grpc.MethodDescriptor;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -100,9 +102,7 @@ public final class PdNode implements AutoCloseable {
         this.options = options;
         this.onFatal = onFatal;
         this.addresses = new MemberAddresses(engine, GROUP);
-        this.machine =
-                new MetadataStateMachine(
-                        engine, GROUP, addresses, options.environment().accessControl());
+        this.machine = loadMachine();
     }
 
     /**
@@ -124,7 +124,7 @@ public final class PdNode implements AutoCloseable {
                 PolicyReceiver.registerGauge(
                         options.environment().meterRegistry(),
                         "pd",
-                        () -> node.machine.policyRevision());
+                        () -> node.state().policy().policy().getRevision());
             }
             return node;
         } catch (RuntimeException | Error e) {
@@ -238,9 +238,7 @@ public final class PdNode implements AutoCloseable {
             batch.commit();
         }
         addresses.reset(members);
-        machine =
-                new MetadataStateMachine(
-                        engine, GROUP, addresses, options.environment().accessControl());
+        machine = loadMachine();
         engine.writeIdentity(
                 new StoreIdentity(
                         ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), clusterId, memberId));
@@ -345,6 +343,18 @@ public final class PdNode implements AutoCloseable {
         }
     }
 
+    private MetadataStateMachine loadMachine() {
+        return new MetadataStateMachine(
+                engine, GROUP, addresses, options.environment().accessControl());
+    }
+
+    /** Starts a call to another process, with this node's credentials. */
+    public <Q, R> OneShotCall<R> call(
+            HostAndPort address, MethodDescriptor<Q, R> method, Q request, Duration timeout) {
+        return OneShotCall.start(
+                address, options.environment().channelCredentials(), method, request, timeout);
+    }
+
     public PdOptions options() {
         return options;
     }
@@ -395,13 +405,10 @@ public final class PdNode implements AutoCloseable {
                 MoreFiles.deleteRecursively(retired, RecursiveDeleteOption.ALLOW_INSECURE);
             }
             Files.move(dataDir, retired, StandardCopyOption.ATOMIC_MOVE);
-            StorageEngine empty =
-                    StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
-            engine = empty;
-            addresses = new MemberAddresses(empty, GROUP);
-            machine =
-                    new MetadataStateMachine(
-                            empty, GROUP, addresses, options.environment().accessControl());
+            engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
+
+            addresses = new MemberAddresses(engine, GROUP);
+            machine = loadMachine();
             suspended = false;
             LOG.info(
                     "PD member {} has been removed from the cluster; its data is now in {}",

@@ -4,51 +4,62 @@ import com.google.protobuf.Message;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.server.PdServiceBuilder.BlockingCall;
+import io.flaredb.pd.server.PdServiceBuilder.CallLimit;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
-import io.flaredb.proto.auth.CreateRoleRequest;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;
-import io.flaredb.proto.auth.CreateUserRequest;
-import io.flaredb.proto.auth.DeleteRoleRequest;
-import io.flaredb.proto.auth.DeleteUserRequest;
-import io.flaredb.proto.auth.ExportPolicyResponse;
-import io.flaredb.proto.auth.GetPolicyRequest;
-import io.flaredb.proto.auth.GetPolicyResponse;
-import io.flaredb.proto.auth.GrantPermissionRequest;
-import io.flaredb.proto.auth.GrantRoleRequest;
-import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.auth.PolicyChangeResponse;
-import io.flaredb.proto.auth.RevokePermissionRequest;
-import io.flaredb.proto.auth.RevokeRoleRequest;
-import io.flaredb.proto.auth.RevokeTokenRequest;
-import io.flaredb.proto.auth.WhoAmIRequest;
 import io.flaredb.proto.auth.WhoAmIResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.grpc.Status;
-import io.grpc.stub.StreamObserver;
+import io.grpc.BindableService;
+import io.grpc.ServerServiceDefinition;
 import java.util.List;
 import java.util.concurrent.Semaphore;
-import java.util.function.BiFunction;
-import java.util.function.Supplier;
 
 /**
  * Implements the Auth service of authpb.proto. A change waits for other processes, so each one runs
  * on its own thread.
  */
-final class AuthService extends AuthGrpc.AuthImplBase {
+final class AuthService implements BindableService {
     private static final int MAX_CHANGES_IN_FLIGHT = 8;
 
-    private final Semaphore changes = new Semaphore(MAX_CHANGES_IN_FLIGHT);
+    private final CallLimit changes =
+            new CallLimit(
+                    Thread.ofVirtual().name("policy-change").factory(),
+                    new Semaphore(MAX_CHANGES_IN_FLIGHT),
+                    "too many changes of users and roles are in flight");
     private final PdNode node;
+
+    private record Pushed(AccessPolicy policy, List<String> unconfirmed) {}
 
     AuthService(PdNode node) {
         this.node = node;
     }
 
     @Override
-    public void whoAmI(WhoAmIRequest request, StreamObserver<WhoAmIResponse> observer) {
-        PlacementDriverService.complete(observer, () -> describe(CallerIdentity.current()));
+    public ServerServiceDefinition bindService() {
+        var service = new PdServiceBuilder(node, AuthGrpc.getServiceDescriptor());
+        service.local(AuthGrpc.getWhoAmIMethod(), request -> describe(CallerIdentity.current()));
+        service.read(
+                AuthGrpc.getGetPolicyMethod(),
+                (driver, request) -> driver.policyAdmin().describe());
+        service.read(
+                AuthGrpc.getExportPolicyMethod(),
+                (driver, request) -> driver.policyAdmin().export());
+        service.blocking(AuthGrpc.getCreateTokenMethod(), changes, this::createToken);
+        service.blocking(AuthGrpc.getRevokeTokenMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getCreateUserMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getDeleteUserMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getGrantRoleMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getRevokeRoleMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getCreateRoleMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getDeleteRoleMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getGrantPermissionMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getRevokePermissionMethod(), changes, this::change);
+        service.blocking(AuthGrpc.getImportPolicyMethod(), changes, this::change);
+        return service.build();
     }
 
     private WhoAmIResponse describe(CallerIdentity caller) {
@@ -70,138 +81,23 @@ final class AuthService extends AuthGrpc.AuthImplBase {
                 .build();
     }
 
-    @Override
-    public void getPolicy(GetPolicyRequest request, StreamObserver<GetPolicyResponse> observer) {
-        PlacementDriverService.respond(
-                node,
-                observer,
-                driver -> {
-                    driver.requireCluster(request.getClusterId());
-                    return driver.policyAdmin().describe();
-                });
+    private CreateTokenResponse createToken(BlockingCall<CreateTokenRequest> call) {
+        return PolicyAdmin.describeCreatedToken(
+                changeAndPush(call).policy(), call.request().getTokenId());
     }
 
-    @Override
-    public void exportPolicy(
-            GetPolicyRequest request, StreamObserver<ExportPolicyResponse> observer) {
-        PlacementDriverService.respond(
-                node,
-                observer,
-                driver -> {
-                    driver.requireCluster(request.getClusterId());
-                    return driver.policyAdmin().export();
-                });
-    }
-
-    @Override
-    public void importPolicy(
-            ImportPolicyRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void createToken(
-            CreateTokenRequest request, StreamObserver<CreateTokenResponse> observer) {
-        change(
-                request,
-                observer,
-                (policy, unused) -> PolicyAdmin.describeCreatedToken(policy, request.getTokenId()));
-    }
-
-    @Override
-    public void createUser(
-            CreateUserRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void deleteUser(
-            DeleteUserRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void grantRole(GrantRoleRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void revokeRole(
-            RevokeRoleRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void revokeToken(
-            RevokeTokenRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void createRole(
-            CreateRoleRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void deleteRole(
-            DeleteRoleRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void grantPermission(
-            GrantPermissionRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    @Override
-    public void revokePermission(
-            RevokePermissionRequest request, StreamObserver<PolicyChangeResponse> observer) {
-        change(request, observer);
-    }
-
-    private void change(Message request, StreamObserver<PolicyChangeResponse> observer) {
-        change(
-                request,
-                observer,
-                (unused, unconfirmed) ->
-                        PolicyChangeResponse.newBuilder()
-                                .addAllUnconfirmedAddresses(unconfirmed)
-                                .build());
+    private PolicyChangeResponse change(BlockingCall<? extends Message> call) {
+        return PolicyChangeResponse.newBuilder()
+                .addAllUnconfirmedAddresses(changeAndPush(call).unconfirmed())
+                .build();
     }
 
     /**
      * A retry pushes the policy again, because the first attempt may have ended after its commit.
      */
-    private <R> void change(
-            Message request,
-            StreamObserver<R> observer,
-            BiFunction<AccessPolicy, List<String>, R> toResponse) {
-        if (!changes.tryAcquire()) {
-            observer.onError(
-                    Status.RESOURCE_EXHAUSTED
-                            .withDescription(
-                                    "too many changes of users and roles are in flight; retry later")
-                            .asRuntimeException());
-            return;
-        }
-        StreamObserver<R> call = PlacementDriverService.cancellable(observer);
-        String caller = CallerIdentity.current().userName();
-        Supplier<R> work =
-                () -> {
-                    try {
-                        PlacementDriver driver = node.confirmLeadership().join();
-                        AccessPolicy policy = driver.policyAdmin().change(request, caller);
-                        return toResponse.apply(
-                                policy,
-                                driver.policyPusher().push(policy, node.advertisedAddress()));
-                    } finally {
-                        changes.release();
-                    }
-                };
-        Thread.ofVirtual()
-                .name("policy-change")
-                .start(() -> PlacementDriverService.complete(call, work));
+    private Pushed changeAndPush(BlockingCall<? extends Message> call) {
+        PlacementDriver driver = node.confirmLeadership().join();
+        AccessPolicy policy = driver.policyAdmin().change(call.request(), call.caller().userName());
+        return new Pushed(policy, driver.policyPusher().push(policy, node.advertisedAddress()));
     }
 }

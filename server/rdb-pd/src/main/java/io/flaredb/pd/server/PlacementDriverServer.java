@@ -17,7 +17,6 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
-import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.monitor.ServerStatus;
@@ -206,9 +205,8 @@ public final class PlacementDriverServer implements AutoCloseable {
             return;
         }
         GetClusterInfoResponse other =
-                OneShotCall.start(
+                node.call(
                                 former,
-                                node.options().environment().channelCredentials(),
                                 PlacementDriverGrpc.getGetClusterInfoMethod(),
                                 GetClusterInfoRequest.getDefaultInstance(),
                                 CLONE_PROBE_TIMEOUT)

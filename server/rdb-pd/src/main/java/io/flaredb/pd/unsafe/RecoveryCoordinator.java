@@ -6,25 +6,20 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionRecovery;
-import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.region.ReplicaState;
 import io.flaredb.storage.RawEntry;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongPredicate;
@@ -136,11 +131,7 @@ public final class RecoveryCoordinator {
             if (state.wasRemoved(id)) {
                 continue;
             }
-            if (!state.stores().containsKey(id)) {
-                throw new PlacementDriverException.NotFound(
-                        "no store %s is registered".formatted(Long.toUnsignedString(id)));
-            }
-            if (isRunning.test(id)) {
+            if (isRunning.test(state.requireStore(id).id())) {
                 throw new PlacementDriverException.RecoveryRejected(
                         "store %s is up, so it is not lost; if it has just failed, retry when 'store list' no longer shows it as up"
                                 .formatted(Long.toUnsignedString(id)));
@@ -159,48 +150,42 @@ public final class RecoveryCoordinator {
     }
 
     /** Removes the lost stores, whose IDs are never reused, and chooses the next version base. */
-    private Change ban(ClusterState state, Set<Long> lost, long versionFloor) {
+    private List<RawEntry> ban(ClusterState state, Set<Long> lost, long versionFloor) {
         checkLost(state, lost, isUp); // a store may have registered since the plan was made
         RecoveryState before = state.recovery();
         RecoveryState after =
                 before.withBanned(
                         lost,
                         UnsignedLongs.max(versionFloor, before.versionBase()) + VERSION_MARGIN);
-        ClusterState next = state.withRecovery(after);
+
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.lostStores(after));
         for (long id : lost) {
             if (state.stores().containsKey(id)) {
-                next = next.withoutStore(id);
+
                 records.add(MetadataCodec.removedStore(id));
             }
         }
-        return new Change(next, records);
+        return records;
     }
 
     /**
      * Completes the recoveries with a peer ID and the version base, and ends their regions' steps.
      */
-    private static Change confirm(ClusterState state, List<RegionRecovery.Builder> recoveries) {
-        ClusterState next = state;
-        Map<Long, RegionRecovery> pending = new HashMap<>(state.recovery().pending());
-        NavigableMap<Long, ScheduledStep> steps = new TreeMap<>(state.steps());
+    private static List<RawEntry> confirm(
+            ClusterState state, List<RegionRecovery.Builder> recoveries) {
+        long nextPeerId = state.nextPeerId();
         List<RawEntry> records = new ArrayList<>();
-        for (RegionRecovery.Builder builder : recoveries) {
-            builder.getRegionBuilder().getPeersBuilder(0).setId(next.nextPeerId());
-            next = next.withPeerIdAllocated();
-            RegionRecovery recovery =
-                    builder.setVersionBase(state.recovery().versionBase()).build();
-            long regionId = recovery.getRegion().getId();
-            pending.put(regionId, recovery);
-            records.add(MetadataCodec.recovery(recovery));
-            if (steps.remove(regionId) != null) {
-                records.add(MetadataCodec.endedStep(regionId));
+        for (RegionRecovery.Builder recovery : recoveries) {
+            recovery.getRegionBuilder().getPeersBuilder(0).setId(nextPeerId++);
+            recovery.setVersionBase(state.recovery().versionBase());
+            records.add(MetadataCodec.recovery(recovery.build()));
+            if (state.steps().containsKey(recovery.getRegion().getId())) {
+                records.add(MetadataCodec.endedStep(recovery.getRegion().getId()));
             }
         }
-        records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
-        return new Change(
-                next.withSteps(steps).withRecovery(state.recovery().withPending(pending)), records);
+        records.add(MetadataCodec.nextPeerId(nextPeerId));
+        return records;
     }
 
     /**
@@ -218,17 +203,11 @@ public final class RecoveryCoordinator {
                 .forEach(response::addRecoveries);
     }
 
-    private static Change deleteFinished(ClusterState state) {
-        List<Long> finished =
-                state.recovery().pending().values().stream()
-                        .filter(recovery -> RecoveryPlanner.isFinished(recovery, state))
-                        .limit(RECOVERIES_PER_COMMIT)
-                        .map(recovery -> recovery.getRegion().getId())
-                        .toList();
-        Map<Long, RegionRecovery> pending = new HashMap<>(state.recovery().pending());
-        finished.forEach(pending::remove);
-        return new Change(
-                state.withRecovery(state.recovery().withPending(pending)),
-                finished.stream().map(MetadataCodec::finishedRecovery).toList());
+    private static List<RawEntry> deleteFinished(ClusterState state) {
+        return state.recovery().pending().values().stream()
+                .filter(recovery -> RecoveryPlanner.isFinished(recovery, state))
+                .limit(RECOVERIES_PER_COMMIT)
+                .map(recovery -> MetadataCodec.finishedRecovery(recovery.getRegion().getId()))
+                .toList();
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.pd.driver.Requests;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RangeTraffic;
@@ -14,7 +15,6 @@ import io.flaredb.proto.pd.TrafficSample;
 import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -155,9 +155,10 @@ class ActivityTrackerTest {
                             .addPeers(Peer.newBuilder().setStoreId(2));
             routes.add(RegionRoute.newBuilder().setRegion(region).build());
         }
-        return new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>())
-                .withStore(new StoreRecord(1, new UUID(1, 1), "a:1", 0))
-                .withStore(new StoreRecord(2, new UUID(2, 2), "b:1", 0))
-                .withInitialRegions(routes);
+        return new MetadataCodec.StateBuilder()
+                .build()
+                .after(List.of(MetadataCodec.store(new StoreRecord(1, new UUID(1, 1), "a:1", 0))))
+                .after(List.of(MetadataCodec.store(new StoreRecord(2, new UUID(2, 2), "b:1", 0))))
+                .after(routes.stream().map(MetadataCodec::region).toList());
     }
 }

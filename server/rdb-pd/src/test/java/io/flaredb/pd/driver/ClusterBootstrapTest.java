@@ -10,6 +10,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
@@ -22,7 +23,6 @@ import io.flaredb.rpc.time.TimeSource;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
@@ -170,13 +170,12 @@ class ClusterBootstrapTest {
     @Test
     void keepsRequestedReplicaCountAfterFailedWrite() {
         ClusterBootstrap first = new ClusterBootstrap(id -> true);
-        ClusterState empty =
-                new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>()); // never updated
+        ClusterState empty = new MetadataCodec.StateBuilder().build(); // never updated
         BootstrapSpec layout = new BootstrapSpec(3, List.of());
         for (long store = 1; store <= 3; store++) {
             first.decide(empty, store, layout);
         }
-        ClusterState next = first.decide(empty, 4, layout).next();
+        ClusterState next = empty.after(first.decide(empty, 4, layout));
         assertThat(next.regions().values())
                 .extracting(route -> storesOf(route.getRegion()))
                 .containsExactly(List.of(1L, 2L, 3L));

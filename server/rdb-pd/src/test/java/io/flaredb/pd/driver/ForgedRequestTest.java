@@ -14,6 +14,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.SingleMember;
@@ -192,7 +193,11 @@ class ForgedRequestTest {
         for (long id = 1; id <= RequestLimits.MAX_STORES; id++) {
             stores.put(id, new StoreRecord(id, new UUID(id, id), "a:" + id, 0));
         }
-        ClusterState full = new ClusterState(stores.size() + 1L, 1, stores, new TreeMap<>());
+        ClusterState full =
+                new MetadataCodec.StateBuilder()
+                        .build()
+                        .after(stores.values().stream().map(MetadataCodec::store).toList())
+                        .after(List.of(MetadataCodec.nextStoreId(stores.size() + 1L)));
         assertInvalid(
                 () ->
                         StoreRegistration.of(register(new UUID(0, 0), "b:1"))
@@ -212,8 +217,7 @@ class ForgedRequestTest {
                                         0,
                                         id -> false,
                                         store -> store,
-                                        Duration.ZERO)
-                                .records())
+                                        Duration.ZERO))
                 .hasSize(1);
     }
 

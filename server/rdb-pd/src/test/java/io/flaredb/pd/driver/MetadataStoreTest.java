@@ -8,12 +8,12 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.storage.RawEntry;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -50,8 +50,8 @@ class MetadataStoreTest {
         node.close();
     }
 
-    private static Change addStore(ClusterState state) {
-        return new Change(state.withStore(STORE), List.of(MetadataCodec.store(STORE)));
+    private static List<RawEntry> addStore(ClusterState state) {
+        return List.of(MetadataCodec.store(STORE));
     }
 
     @Test
@@ -83,11 +83,7 @@ class MetadataStoreTest {
     void rejectsOversizedRecordAndKeepsLeading() {
         MetadataStore state = node.leaderTerm().metadata();
         StoreRecord huge = new StoreRecord(1, new UUID(1, 1), "a".repeat(17 << 20), 5);
-        assertThatThrownBy(() ->
-                        state.change(current ->
-                                new Change(
-                                        current.withStore(huge),
-                                        List.of(MetadataCodec.store(huge)))))
+        assertThatThrownBy(() -> state.change(current -> List.of(MetadataCodec.store(huge))))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class);
         assertThat(state.change(MetadataStoreTest::addStore).stores()).containsEntry(1L, STORE);
     }

@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.time.TimeSource;
@@ -14,7 +16,6 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
-import java.util.TreeMap;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 import org.slf4j.Logger;
@@ -32,7 +33,7 @@ class StoreEventLogTest {
             new HeartbeatTracker(() -> nanos, Duration.ofSeconds(10));
     private final StoreRecord store = new StoreRecord(1, new UUID(1, 1), "a:1", 0);
     private final ClusterState state =
-            new ClusterState(2, 1, new TreeMap<>(), new TreeMap<>()).withStore(store);
+            new MetadataCodec.StateBuilder().build().after(List.of(MetadataCodec.store(store)));
     private final StoreEventLog log =
             new StoreEventLog(
                     logger,
@@ -59,11 +60,23 @@ class StoreEventLogTest {
     @Test
     void logsChangesOfTheRegistry() {
         log.observe(
-                state.withStore(
-                        store.withLifecycle(StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING)));
-        log.observe(state.withoutStore(1));
+                state.after(
+                        List.of(
+                                MetadataCodec.store(
+                                        store.withLifecycle(
+                                                StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING)))));
+        log.observe(state.after(List.of(MetadataCodec.removedStore(1))));
         log.observe(state);
-        log.observe(state.withStore(store.registered("a:2", 0, 99, 0)));
+        log.observe(
+                state.after(
+                        List.of(
+                                MetadataCodec.store(
+                                        store.registered(
+                                                "a:2",
+                                                0,
+                                                RegisterStoreRequest.newBuilder()
+                                                        .setIncarnation(99)
+                                                        .build())))));
 
         assertThat(newLines())
                 .containsExactly(
@@ -77,7 +90,8 @@ class StoreEventLogTest {
     void logsAnInconsistencyOnceAndThenItsEnd() {
         StoreStats.Builder stats = StoreStats.newBuilder();
         stats.addInconsistenciesBuilder().setRegionId(7).setDescription("region 7 differs");
-        ClusterState inconsistent = state.withStore(store.withHeartbeat(stats.build(), 0));
+        ClusterState inconsistent =
+                state.after(List.of(MetadataCodec.store(store.withHeartbeat(stats.build(), 0))));
 
         log.observe(inconsistent);
         log.observe(inconsistent);

@@ -5,19 +5,18 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.pd.driver.Requests;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class EventJournalTest {
-    private static final ClusterState EMPTY =
-            new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>());
+    private static final ClusterState EMPTY = new MetadataCodec.StateBuilder().build();
 
     private long seconds;
     private final EventJournal journal =
@@ -50,7 +49,7 @@ class EventJournalTest {
 
     @Test
     void reportsAddedAndRemovedMembers() {
-        observeFor(2, EMPTY.withMembers(MemberList.EMPTY.with(2, "a:1")));
+        observeFor(2, EMPTY.after(List.of(MetadataCodec.members(MemberList.EMPTY.with(2, "a:1")))));
         observeFor(2, EMPTY);
 
         assertThat(messages())
@@ -87,6 +86,6 @@ class EventJournalTest {
                             .setTerm(term)
                             .build());
         }
-        return EMPTY.withInitialRegions(routes);
+        return EMPTY.after(routes.stream().map(MetadataCodec::region).toList());
     }
 }

@@ -14,7 +14,6 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.ClusterConfig;
@@ -178,8 +177,7 @@ class MembershipTest {
                 .metadata()
                 .change(state -> {
                     MemberList next = state.members().with(2, "127.0.0.1:1");
-                    return new Change(
-                            state.withMembers(next), List.of(MetadataCodec.members(next)));
+                    return List.of(MetadataCodec.members(next));
                 });
         awaitState(2, PD_MEMBER_STATE_JOINING);
 

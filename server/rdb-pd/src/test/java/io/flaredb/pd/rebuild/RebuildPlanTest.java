@@ -202,8 +202,9 @@ class RebuildPlanTest {
 
         MetadataCodec.StateBuilder builder = new MetadataCodec.StateBuilder();
         plan.records(Map.of(), 0).forEach(builder::add);
-        assertThat(builder.policy().policy().getUsersList()).isEqualTo(newest.getUsersList());
-        assertThat(builder.policy().policy().getRevision()).isGreaterThan(1_000_000);
+        assertThat(builder.build().policy().policy().getUsersList())
+                .isEqualTo(newest.getUsersList());
+        assertThat(builder.build().policy().policy().getRevision()).isGreaterThan(1_000_000);
     }
 
     @Test

@@ -12,7 +12,6 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.testing.ThreeMembers;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -188,10 +187,7 @@ class PdReplicationTest {
                             pd.node(pd.awaitLeader())
                                     .leaderTerm()
                                     .metadata()
-                                    .change(state ->
-                                            new Change(
-                                                    state.withoutStore(1),
-                                                    List.of(MetadataCodec.removedStore(1)))));
+                                    .change(state -> List.of(MetadataCodec.removedStore(1))));
             // A snapshot drops the entries below the previous snapshot.
             for (int round = 0; round < 3; round++) {
                 eventually()

@@ -8,7 +8,6 @@ import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
@@ -104,9 +103,7 @@ public final class ThreeMembers implements AutoCloseable {
                             .metadata()
                             .change(state -> {
                                 MemberList next = state.members().with(id, address(id).toString());
-                                return new Change(
-                                        state.withMembers(next),
-                                        List.of(MetadataCodec.members(next)));
+                                return List.of(MetadataCodec.members(next));
                             });
                     group(leader).addPeer(PdNode.peer(id)).join();
                 });

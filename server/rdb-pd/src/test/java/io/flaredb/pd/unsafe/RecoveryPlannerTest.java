@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
-import io.flaredb.pd.metadata.RecoveryState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -19,7 +19,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
@@ -35,11 +34,22 @@ final class RecoveryPlannerTest {
     private ClusterState state = cluster();
 
     private static ClusterState cluster() {
-        ClusterState state = new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>());
+        ClusterState state =
+                new MetadataCodec.StateBuilder()
+                        .build()
+                        .after(List.of(MetadataCodec.nextStoreId(6)));
         for (long id = 1; id <= 5; id++) {
-            state = state.withStore(new StoreRecord(id, new UUID(0, id), "127.0.0.1:" + id, 0));
+            state =
+                    state.after(
+                            List.of(
+                                    MetadataCodec.store(
+                                            new StoreRecord(
+                                                    id, new UUID(0, id), "127.0.0.1:" + id, 0))));
         }
-        return state.withRegion(RegionRoute.newBuilder().setRegion(REGION).setTerm(7).build());
+        return state.after(
+                List.of(
+                        MetadataCodec.region(
+                                RegionRoute.newBuilder().setRegion(REGION).setTerm(7).build())));
     }
 
     private static Peer peer(long store) {
@@ -81,9 +91,13 @@ final class RecoveryPlannerTest {
     void termOfALostRegionExceedsThatOfAnEarlierRecoveryAfterAPdRebuild() {
         reports.put(4L, List.of());
         long earlier = plan(1L, 2L, 3L).getRegions(0).getTerm();
-        state = state.withRegion(RegionRoute.newBuilder().setRegion(REGION).build());
+        state =
+                state.after(
+                        List.of(
+                                MetadataCodec.region(
+                                        RegionRoute.newBuilder().setRegion(REGION).build())));
         for (int i = 0; i < 100; i++) { // a rebuild skips many more
-            state = state.withPeerIdAllocated();
+            state = state.after(List.of(MetadataCodec.nextPeerId(state.nextPeerId() + 1)));
         }
         assertThat(plan(1L, 2L, 3L).getRegions(0).getTerm()).isGreaterThan(earlier);
     }
@@ -127,7 +141,7 @@ final class RecoveryPlannerTest {
 
     @Test
     void removedStoreCountsAsLostWithoutBeingNamed() {
-        state = state.withoutStore(3);
+        state = state.after(List.of(MetadataCodec.removedStore(3)));
         report(replica(1, 7, 50));
         assertThat(plan(2L).getRegions(0).getSource()).isEqualTo(peer(1));
     }
@@ -161,7 +175,7 @@ final class RecoveryPlannerTest {
         report(replica(1, 7, 50));
         RegionRecovery confirmed =
                 plan(2L, 3L).getRegions(0).toBuilder().setVersionBase(99).build();
-        state = state.withRecovery(RecoveryState.NONE.withPending(Map.of(1L, confirmed)));
+        state = state.after(List.of(MetadataCodec.recovery(confirmed)));
         reports.clear();
         reports.put(4L, List.of());
         assertThat(plan(2L, 3L).getRegionsList()).containsExactly(confirmed);
@@ -179,13 +193,22 @@ final class RecoveryPlannerTest {
     @Test
     void childWithoutAReplicaGetsItsKeysFromAParentThatMissedTheSplit() {
         state =
-                state.withRegion(
-                                RegionRoute.newBuilder()
-                                        .setRegion(
-                                                REGION.toBuilder()
-                                                        .setEndKey(rightHalf().getStartKey()))
-                                        .build())
-                        .withRegion(RegionRoute.newBuilder().setRegion(rightHalf()).build());
+                state.after(
+                                List.of(
+                                        MetadataCodec.region(
+                                                RegionRoute.newBuilder()
+                                                        .setRegion(
+                                                                REGION.toBuilder()
+                                                                        .setEndKey(
+                                                                                rightHalf()
+                                                                                        .getStartKey()))
+                                                        .build())))
+                        .after(
+                                List.of(
+                                        MetadataCodec.region(
+                                                RegionRoute.newBuilder()
+                                                        .setRegion(rightHalf())
+                                                        .build())));
         report(replica(1, 7, 50));
         assertThat(plan(2L, 3L).getRegions(1).getParentRegionId()).isOne();
         assertThat(plan(2L, 3L).getRegions(1).getSource()).isEqualTo(peer(1));

@@ -1,5 +1,7 @@
 package io.flaredb.server.consistency;
 
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_INCONSISTENCIES;
+
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
@@ -52,9 +54,6 @@ public final class ConsistencyChecker {
 
     /** A replica whose check exceeds this limit is not confirmed, so it stays due. */
     private static final int MAX_COMPARISONS = 64;
-
-    /** The placement driver's limit. */
-    private static final int MAX_REPORTED_FINDINGS = 64;
 
     private static final int MAX_NAMED_STORES = 8;
 
@@ -289,7 +288,7 @@ public final class ConsistencyChecker {
                         .sorted(
                                 Comparator.comparing(Inconsistency::getRebuilding)
                                         .thenComparingLong(Inconsistency::getRegionId))
-                        .limit(MAX_REPORTED_FINDINGS)
+                        .limit(MAX_INCONSISTENCIES)
                         .toList();
         triggerHeartbeat.run();
     }

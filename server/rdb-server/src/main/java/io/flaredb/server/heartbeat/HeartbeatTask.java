@@ -1,6 +1,11 @@
 package io.flaredb.server.heartbeat;
 
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_BATCH_REGIONS;
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_CHANGED_REGIONS;
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
+
 import com.google.common.collect.Lists;
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
@@ -79,17 +84,8 @@ public final class HeartbeatTask implements Runnable {
     /** The number of heartbeats after which a leaderless replica checks its membership with PD. */
     private static final int MAX_LEADERLESS_HEARTBEATS = 5;
 
-    /** PD's limit. It detects further leaderless regions by their missing heartbeats. */
-    private static final int MAX_LEADERLESS_REGIONS = 4_096;
-
-    /** PD's limit. Further descriptors follow in the next heartbeats. */
-    private static final int MAX_CHANGED_REGIONS = 64;
-
-    /** Well below the 10 s without a heartbeat after which a store may be replaced. */
-    private static final long MAX_HEARTBEAT_GAP_NANOS = TimeUnit.SECONDS.toNanos(2);
-
-    /** PD's limit. */
-    private static final int MAX_BATCH_REGIONS = 128;
+    /** Well below the time without a heartbeat after which a store may be replaced. */
+    private static final long MAX_HEARTBEAT_GAP_NANOS = HeartbeatLimits.MAX_GAP.toNanos();
 
     private static final long MAINTENANCE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long SESSION_EXPIRY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);

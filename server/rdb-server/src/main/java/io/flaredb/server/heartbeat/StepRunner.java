@@ -1,5 +1,7 @@
 package io.flaredb.server.heartbeat;
 
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
+
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.logging.LogBurstLimiter;
@@ -24,9 +26,6 @@ final class StepRunner {
     private static final Logger log = LoggerFactory.getLogger(StepRunner.class);
     private static final LogBurstLimiter FAILURE_LOG =
             new LogBurstLimiter(log, Level.INFO, "failed scheduler steps");
-
-    /** The placement driver rejects a longer error. */
-    private static final int MAX_ERROR_LENGTH = 512;
 
     private final ConfChangeCoordinator confChanges;
     private final RangeChangeCoordinator rangeChanges;
@@ -86,7 +85,7 @@ final class StepRunner {
             String error = String.valueOf(failure.getMessage());
             FAILURE_LOG.log("region {}: scheduler step failed: {}", region.id(), error);
             unreportedErrors.put(
-                    regionId, error.substring(0, Math.min(error.length(), MAX_ERROR_LENGTH)));
+                    regionId, error.substring(0, Math.min(error.length(), MAX_STEP_ERROR_LENGTH)));
         }
         running.remove(regionId);
         // Only after progress, because a failed step would otherwise be retried without a delay.

@@ -142,7 +142,7 @@ public final class ResponseMapper {
                     response.setOverflow(
                             IntegerOverflow.newBuilder().setCurrentValue(currentValue));
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-default -> throw reusedRequestId(result);
+            default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -171,7 +171,7 @@ default -> throw reusedRequestId(result);
                     response.setConflict(
                             conflict(hasCapacity ? conflict : conflict.withoutValue(), wantValue));
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-default -> throw reusedRequestId(result);
+            default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -184,7 +184,7 @@ default -> throw reusedRequestId(result);
             case CommandResult.BatchConflict(var versions) ->
                     response.setConflict(CasBatchVersions.newBuilder().addAllVersions(versions));
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-default -> throw reusedRequestId(result);
+            default -> throw reusedRequestId(result);
         }
         return response.build();
     }

@@ -1,5 +1,7 @@
 package io.flaredb.server.placement;
 
+import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_SERVICES;
+
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.StoreLifecycle;
@@ -20,8 +22,6 @@ import java.util.function.Supplier;
  * heartbeats, and learns those of the other stores from the placement driver. Thread-safe.
  */
 public final class ServiceDirectory {
-    /** The placement driver's limit. */
-    private static final int MAX_SERVICES = 64;
 
     /**
      * A store's URL for a service.

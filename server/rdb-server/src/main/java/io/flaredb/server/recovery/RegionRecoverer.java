@@ -214,12 +214,19 @@ public final class RegionRecoverer {
                 commands.stream().map(RaftCommandCodec::encode).toList());
     }
 
-private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
-RaftCommand command = entry.unwrapped();
-if (command instanceof RaftCommand.Batch(var parts)) { return parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy); }
-if (command instanceof RaftCommand.RenewVersions(var keys)) { return keys.stream(); }
-return command instanceof RaftCommand.ClientWrite write && write.command() instanceof Command.CasAccess access ? casKeysWrittenBy(access) : Stream.empty();
-}
+    private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
+        RaftCommand command = entry.unwrapped();
+        if (command instanceof RaftCommand.Batch(var parts)) {
+            return parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
+        }
+        if (command instanceof RaftCommand.RenewVersions(var keys)) {
+            return keys.stream();
+        }
+        return command instanceof RaftCommand.ClientWrite write
+                        && write.command() instanceof Command.CasAccess access
+                ? casKeysWrittenBy(access)
+                : Stream.empty();
+    }
 
     private static Stream<Bytes> casKeysWrittenBy(Command.CasAccess command) {
         return switch (command) {
@@ -229,9 +236,8 @@ return command instanceof RaftCommand.ClientWrite write && write.command() insta
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete unused -> Stream.empty();
             case Command.CasDelete unused -> Stream.empty();
-            
+
             case Command.CasDeleteRange unused -> Stream.empty();
-            
         };
     }
 

@@ -1,0 +1,147 @@
+package io.flaredb.pd.server;
+
+import com.google.protobuf.Message;
+import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.policy.PolicyAdmin;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerServiceDefinition;
+import io.grpc.ServiceDescriptor;
+import io.grpc.Status;
+import io.grpc.stub.ServerCallStreamObserver;
+import io.grpc.stub.ServerCalls;
+import io.grpc.stub.StreamObserver;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadFactory;
+import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/**
+ * Binds the methods of one gRPC service to their handlers, and maps the handlers' exceptions.
+ * {@link #build} fails if a method has no handler.
+ */
+final class PdServiceBuilder {
+    private final PdNode node;
+    private final ServerServiceDefinition.Builder service;
+
+    /** Runs blocking calls, each on its own thread, and rejects those beyond a limit. */
+    record CallLimit(ThreadFactory threads, Semaphore permits, String rejection) {}
+
+    /** A call that may block. */
+    record BlockingCall<Q>(Q request, CallerIdentity caller, BooleanSupplier isCancelled) {}
+
+    PdServiceBuilder(PdNode node, ServiceDescriptor descriptor) {
+        this.node = node;
+        this.service = ServerServiceDefinition.builder(descriptor);
+    }
+
+    ServerServiceDefinition build() {
+        return service.build();
+    }
+
+    <Q, R> void stream(
+            MethodDescriptor<Q, R> method, ServerCalls.BidiStreamingMethod<Q, R> handler) {
+        service.addMethod(method, ServerCalls.asyncBidiStreamingCall(handler));
+    }
+
+    /** Binds a handler that completes the call itself. */
+    <Q, R> void async(
+            MethodDescriptor<Q, R> method, BiConsumer<Q, ServerCallStreamObserver<R>> handler) {
+        service.addMethod(
+                method,
+                ServerCalls.asyncUnaryCall((request, observer) -> {
+                    var call = (ServerCallStreamObserver<R>) observer;
+                    call.setOnCancelHandler(
+                            () -> {}); // Otherwise responding to a cancelled call throws.
+                    handler.accept(request, call);
+                }));
+    }
+
+    /** Binds a handler that does not block and needs no leader. */
+    <Q, R> void local(MethodDescriptor<Q, R> method, Function<Q, R> handler) {
+        async(method, (request, call) -> complete(call, () -> handler.apply(request)));
+    }
+
+    /**
+     * Binds a handler that does not block. It runs on the confirmed leader of the request's
+     * cluster.
+     */
+    <Q extends Message, R> void read(
+            MethodDescriptor<Q, R> method, BiFunction<PlacementDriver, Q, R> handler) {
+        async(
+                method,
+                (request, call) ->
+                        onLeader(call, driver -> handler.apply(checked(driver, request), request)));
+    }
+
+    /** Binds a handler that may block. */
+    <Q, R> void blocking(
+            MethodDescriptor<Q, R> method, CallLimit limit, Function<BlockingCall<Q>, R> handler) {
+        async(
+                method,
+                (request, call) -> {
+                    if (!limit.permits().tryAcquire()) {
+                        reject(
+                                call,
+                                Status.RESOURCE_EXHAUSTED,
+                                limit.rejection() + "; retry later");
+                        return;
+                    }
+                    var blocking =
+                            new BlockingCall<>(
+                                    request, CallerIdentity.current(), call::isCancelled);
+                    Supplier<R> work =
+                            () -> {
+                                try {
+                                    return handler.apply(blocking);
+                                } finally {
+                                    limit.permits().release();
+                                }
+                            };
+                    limit.threads().newThread(() -> complete(call, work)).start();
+                });
+    }
+
+    /** Waits for a confirmation that this member leads the request's cluster. */
+    PlacementDriver awaitLeadership(Message request) {
+        return checked(node.confirmLeadership().join(), request);
+    }
+
+    /** Runs {@code work}, which must not block, on the confirmed leader. */
+    <R> void onLeader(StreamObserver<R> call, Function<PlacementDriver, R> work) {
+        node.confirmLeadership()
+                .whenComplete((driver, failure) -> {
+                    if (failure != null) {
+                        call.onError(PdStatusMapper.of(failure));
+                    } else {
+                        complete(call, () -> work.apply(driver));
+                    }
+                });
+    }
+
+    /** Checks the field {@code cluster_id} of a request, and returns the driver. */
+    static PlacementDriver checked(PlacementDriver driver, Message request) {
+        driver.requireCluster(PolicyAdmin.longField(request, "cluster_id"));
+        return driver;
+    }
+
+    static void reject(StreamObserver<?> call, Status status, String description) {
+        call.onError(status.withDescription(description).asRuntimeException());
+    }
+
+    static <R> void complete(StreamObserver<R> call, Supplier<R> work) {
+        R response;
+        try {
+            response = work.get();
+        } catch (RuntimeException e) {
+            call.onError(PdStatusMapper.of(e));
+            return;
+        }
+        call.onNext(response);
+        call.onCompleted();
+    }
+}
