@@ -2,10 +2,12 @@ package io.flaredb.kv;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
@@ -49,7 +51,12 @@ public abstract class StateMachineFixture {
     }
 
     public static KvStateMachine newMachine(StorageEngine on) {
-        return new KvStateMachine(on.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null);
+        return new KvStateMachine(
+                on.replicas(),
+                REGION,
+                new RegionBounds(1, KeyRange.ALL),
+                null,
+                new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
     }
 
     public static RegionChecksum checksum(StorageEngine on) {

@@ -6,7 +6,6 @@ package io.flaredb.raft;
  * operation had no effect and can be retried.
  */
 public final class GroupBusyException extends RaftFailure {
-    private static final long serialVersionUID = 1L;
 
     public GroupBusyException(String message) {
         super(message, null);

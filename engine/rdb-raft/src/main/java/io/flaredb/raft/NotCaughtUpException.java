@@ -8,7 +8,6 @@ package io.flaredb.raft;
  * no such guarantee.
  */
 public final class NotCaughtUpException extends RaftFailure {
-    private static final long serialVersionUID = 1L;
 
     public NotCaughtUpException(String message) {
         super(message, null);

@@ -1,7 +1,5 @@
 package io.flaredb.raft;
 
-import java.time.Duration;
-
 /**
  * The settings shared by all Raft groups on a store.
  *
@@ -30,33 +28,14 @@ public record RaftOptions(
         requirePositive("raft.send-bytes-per-second", sendBytesPerSecond);
     }
 
-    /** Creates the options of a store. */
+    /** Creates options with a snapshot rate limit of 64 MiB/s. */
     public RaftOptions(
             long clusterId,
             long storeId,
             RaftTiming timing,
             long snapshotAfterEntries,
-            long sendBytesPerSecond) {
-        this(clusterId, storeId, timing, snapshotAfterEntries, sendBytesPerSecond, HostRole.STORE);
-    }
-
-    /** Creates the options of a store with a snapshot rate limit of 64 MiB/s. */
-    public RaftOptions(long clusterId, long storeId, RaftTiming timing, long snapshotAfterEntries) {
-        this(clusterId, storeId, timing, snapshotAfterEntries, 64L << 20);
-    }
-
-    /**
-     * Returns the defaults: a 1 s election timeout, a snapshot every 100,000 entries, and a
-     * snapshot rate limit of 64 MiB/s.
-     */
-    public static RaftOptions defaults(long clusterId, long storeId) {
-        return new RaftOptions(clusterId, storeId, RaftTiming.of(Duration.ofSeconds(1)), 100_000);
-    }
-
-    /** Returns these options for another kind of server. */
-    public RaftOptions withRole(HostRole newRole) {
-        return new RaftOptions(
-                clusterId, storeId, timing, snapshotAfterEntries, sendBytesPerSecond, newRole);
+            HostRole role) {
+        this(clusterId, storeId, timing, snapshotAfterEntries, 64L << 20, role);
     }
 
     private static void requirePositive(String key, long value) {

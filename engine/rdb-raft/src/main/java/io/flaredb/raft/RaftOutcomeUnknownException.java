@@ -7,7 +7,6 @@ package io.flaredb.raft;
  * leadership transfer is not elected within an election timeout.
  */
 public final class RaftOutcomeUnknownException extends RaftFailure {
-    private static final long serialVersionUID = 1L;
 
     public RaftOutcomeUnknownException(String message) {
         super(message, null);

@@ -10,4 +10,8 @@ public final class DataCorruptionException extends StorageException {
     public DataCorruptionException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }
+
+    public DataCorruptionException(String message) {
+        this(message, null);
+    }
 }

@@ -11,4 +11,8 @@ public final class DataDirectoryUnusableException extends StorageException {
     public DataDirectoryUnusableException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }
+
+    public DataDirectoryUnusableException(String message) {
+        this(message, null);
+    }
 }

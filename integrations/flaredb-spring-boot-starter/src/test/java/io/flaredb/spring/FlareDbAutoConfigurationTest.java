@@ -15,6 +15,7 @@ import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedKv;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
@@ -114,7 +115,10 @@ class FlareDbAutoConfigurationTest {
         HostAndPort anyPort = HostAndPort.parse("127.0.0.1:0");
         try (var pd =
                         PlacementDriverServer.start(
-                                anyPort, directory.resolve("pd"), tls.get(), unused -> {});
+                                anyPort,
+                                directory.resolve("pd"),
+                                PdOptions.defaults().withEnvironment(tls.get()),
+                                unused -> {});
                 var ignored =
                         StoreServer.start(
                                 directory.resolve("store"),

@@ -95,28 +95,6 @@ public record PdOptions(
                 regionMergeDelay);
     }
 
-    public PdOptions withSnapshotCount(long value) {
-        return new PdOptions(
-                environment,
-                maxStoreDownTime,
-                electionTimeout,
-                value,
-                version,
-                regionMaxSizeBytes,
-                regionMergeDelay);
-    }
-
-    public PdOptions withVersion(NodeVersion value) {
-        return new PdOptions(
-                environment,
-                maxStoreDownTime,
-                electionTimeout,
-                snapshotCount,
-                value,
-                regionMaxSizeBytes,
-                regionMergeDelay);
-    }
-
     public PdOptions withRegionMaxSizeBytes(long value) {
         return new PdOptions(
                 environment,

@@ -1,6 +1,7 @@
 package io.flaredb.server;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
@@ -89,7 +90,7 @@ public record StoreOptions(
                 false,
                 Duration.ofSeconds(1),
                 100_000,
-                Duration.ofSeconds(2),
+                HeartbeatLimits.MAX_GAP,
                 Duration.ofDays(1),
                 Duration.ofSeconds(30),
                 false,

@@ -1,6 +1,7 @@
 package io.flaredb.server;
 
 import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.JRaftHost;
@@ -38,7 +39,8 @@ public record StoreTransport(RaftHost raft, StoreAdminClient admin) {
                                     self.clusterId(),
                                     self.storeId(),
                                     RaftTiming.of(options.electionTimeout()),
-                                    options.snapshotCount()),
+                                    options.snapshotCount(),
+                                    HostRole.STORE),
                             addresses,
                             environment.channelCredentials(),
                             onFatal);

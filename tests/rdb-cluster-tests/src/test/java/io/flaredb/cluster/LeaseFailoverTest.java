@@ -14,8 +14,8 @@ import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -62,10 +62,7 @@ class LeaseFailoverTest {
                                         3, List.of(KEYS.startInclusive(), KEYS.endExclusive())));
         pd =
                 PlacementDriverServer.start(
-                        ANY_PORT,
-                        directory.resolve("pd"),
-                        ServerEnvironment.DEFAULT,
-                        failures::add);
+                        ANY_PORT, directory.resolve("pd"), PdOptions.defaults(), failures::add);
         stores =
                 IntStream.range(0, 3)
                         .mapToObj(i ->

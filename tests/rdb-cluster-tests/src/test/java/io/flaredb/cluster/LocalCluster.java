@@ -7,8 +7,8 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.storage.StorageOptions;
@@ -74,7 +74,7 @@ public final class LocalCluster implements AutoCloseable {
 
     private PlacementDriverServer startPlacement(HostAndPort address) {
         return PlacementDriverServer.start(
-                address, dataDir.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
+                address, dataDir.resolve("pd"), PdOptions.defaults(), failure -> {});
     }
 
     /** Starts a further store, which the caller closes. */

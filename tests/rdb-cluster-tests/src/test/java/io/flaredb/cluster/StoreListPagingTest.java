@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.flaredb.client.FlareDb;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.RegisterStoreRequest;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.grpc.InsecureChannelCredentials;
@@ -26,7 +26,7 @@ class StoreListPagingTest {
                         PlacementDriverServer.start(
                                 new HostAndPort("127.0.0.1", 0),
                                 directory,
-                                ServerEnvironment.DEFAULT,
+                                PdOptions.defaults(),
                                 failure -> {});
                 GrpcPdClient pd =
                         new GrpcPdClient(

@@ -21,12 +21,12 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -79,7 +79,7 @@ class TransactionRecoveryTest {
                 PlacementDriverServer.start(
                         LocalCluster.newAddress(),
                         directory.resolve("pd"),
-                        ServerEnvironment.DEFAULT,
+                        PdOptions.defaults(),
                         failures::add);
         anchor = startStore("anchor");
         db =
@@ -340,10 +340,7 @@ class TransactionRecoveryTest {
         } finally {
             pd =
                     PlacementDriverServer.start(
-                            address,
-                            directory.resolve("pd"),
-                            ServerEnvironment.DEFAULT,
-                            failures::add);
+                            address, directory.resolve("pd"), PdOptions.defaults(), failures::add);
         }
     }
 }

@@ -65,7 +65,10 @@ class UserCommandsTest {
         pd =
                 open(
                         PlacementDriverServer.start(
-                                newAddress(), directory.resolve("pd"), environment(), fatal::add));
+                                newAddress(),
+                                directory.resolve("pd"),
+                                PdOptions.defaults().withEnvironment(environment()),
+                                fatal::add));
     }
 
     @AfterEach

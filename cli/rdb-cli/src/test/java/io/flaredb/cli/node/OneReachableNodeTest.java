@@ -178,7 +178,11 @@ class OneReachableNodeTest {
     @Test
     void worksWhenTheAdvertisedAddressesLeadToAnotherCluster(@TempDir Path data) throws Exception {
         try (var other =
-                PlacementDriverServer.start(ANY_PORT, data, nodeEnvironment(), unused -> {})) {
+                PlacementDriverServer.start(
+                        ANY_PORT,
+                        data,
+                        PdOptions.defaults().withEnvironment(nodeEnvironment()),
+                        unused -> {})) {
             forwardOnePort(other.address().port());
             useEverything(FORWARDED, asRoot());
         }

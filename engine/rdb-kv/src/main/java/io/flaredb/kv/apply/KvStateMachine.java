@@ -1,7 +1,6 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
@@ -99,26 +98,12 @@ public final class KvStateMachine {
     private final List<ExpiryObserver> expiryObservers = new CopyOnWriteArrayList<>();
 
     /**
-     * Creates the state machine of a replica with its own cache. A region must have only one at a
-     * time.
+     * Creates the state machine of a replica. A region must have only one at a time.
      *
      * @param initialBounds the bounds at the start of the log
      * @param observer null to collect no changes
+     * @param sessionCache shared by the replicas of a store
      */
-    public KvStateMachine(
-            ReplicaStorage storage,
-            RegionId region,
-            RegionBounds initialBounds,
-            @Nullable ApplyObserver observer) {
-        this(
-                storage,
-                region,
-                initialBounds,
-                observer,
-                new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
-    }
-
-    /** Creates the state machine of a replica that shares a cache with the others of its store. */
     public KvStateMachine(
             ReplicaStorage storage,
             RegionId region,

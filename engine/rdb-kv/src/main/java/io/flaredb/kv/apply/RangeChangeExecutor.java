@@ -139,8 +139,7 @@ record RangeChangeExecutor(
                 || source.bounds().version() != expected.version()) {
             throw new DataCorruptionException(
                     "region %s merges with region %s, which is not frozen on this store"
-                            .formatted(region, expected.id()),
-                    null);
+                            .formatted(region, expected.id()));
         }
         setPhase(MergePhase.NONE, MergeSource.NONE);
         batch.setNeighborState(expected.id(), source.withMergePhase(MergePhase.MERGED));

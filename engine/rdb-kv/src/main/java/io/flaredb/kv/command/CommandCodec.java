@@ -300,7 +300,6 @@ final class CommandCodec {
                 subject
                         + " has the unknown tag "
                         + Byte.toUnsignedInt(tag)
-                        + "; it is corrupt or was written by a newer version of FlareDB",
-                null);
+                        + "; it is corrupt or was written by a newer version of FlareDB");
     }
 }

@@ -270,8 +270,7 @@ public final class RaftCommandCodec {
             if (encoded.get(0) == BATCH
                     || !(decode(encoded) instanceof RaftCommand.ClientCommand part)) {
                 throw new DataCorruptionException(
-                        "a batch in the Raft log contains an entry that is not a client command",
-                        null);
+                        "a batch in the Raft log contains an entry that is not a client command");
             }
             parts.add(part);
         }

@@ -192,6 +192,6 @@ public final class ResultCodec {
     }
 
     public static DataCorruptionException corrupt() {
-        return new DataCorruptionException("a deduplication record is truncated or corrupt", null);
+        return new DataCorruptionException("a deduplication record is truncated or corrupt");
     }
 }

@@ -38,7 +38,7 @@ public record LeaseRecord(
     public static LeaseRecord decode(Bytes stored) {
         ByteBuffer in = ByteBuffer.wrap(stored.unsafeArray());
         if (in.remaining() < HEADER_BYTES || in.getLong(0) < 1 || in.getLong(Long.BYTES) < 0) {
-            throw new DataCorruptionException("an entry in column family leases is corrupt", null);
+            throw new DataCorruptionException("an entry in column family leases is corrupt");
         }
         return new LeaseRecord(
                 in.getLong(),

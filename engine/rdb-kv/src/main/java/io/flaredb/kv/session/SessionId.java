@@ -5,10 +5,6 @@ import io.flaredb.kv.command.ClientRequestId;
 /** Identifies the client session of an idempotent write. See {@link ClientRequestId}. */
 public record SessionId(long clientId, long startMillis, long owner)
         implements Comparable<SessionId> {
-    /** Creates the ID of a session that has no owner. */
-    public SessionId(long clientId, long startMillis) {
-        this(clientId, startMillis, ClientRequestId.NO_OWNER);
-    }
 
     public static SessionId of(ClientRequestId id) {
         return new SessionId(id.clientId(), id.sessionStartMillis(), id.owner());

@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.sun.management.ThreadMXBean;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.meta.RegionBounds;
@@ -115,7 +117,8 @@ class BoundedApplyTest extends StateMachineFixture {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, KeyRange.ALL),
-                        (unused, changes) -> changesPerBatch.add(changes.size()));
+                        (unused, changes) -> changesPerBatch.add(changes.size()),
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         for (String prefix : prefixes) {
             run(
                     watched,

@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
@@ -90,7 +92,12 @@ final class ExpiringWritesTest extends StateMachineFixture {
                 new KvStateMachine.CommittedEntry(
                         engine.appliedIndex(REGION) + 1,
                         new RaftCommand.Stamped(regionTimeMillis, command));
-        return new KvStateMachine(engine.replicas(), REGION, new RegionBounds(1, RANGE), null)
+        return new KvStateMachine(
+                        engine.replicas(),
+                        REGION,
+                        new RegionBounds(1, RANGE),
+                        null,
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()))
                 .apply(List.of(entry), new RecordingAdmin())
                 .getFirst();
     }

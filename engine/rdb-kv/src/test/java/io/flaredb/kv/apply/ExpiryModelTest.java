@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasStep;
@@ -75,7 +77,8 @@ final class ExpiryModelTest extends StateMachineFixture {
                         (unused, changes) ->
                                 changes.stream()
                                         .filter(KvChange.Expire.class::isInstance)
-                                        .forEach(observedEvents::add));
+                                        .forEach(observedEvents::add),
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         leader.addExpiryObserver(new IndexMirror());
         log.add(new KvStateMachine.CommittedEntry(1, new RaftCommand.MarkWatched()));
         leader.apply(log, new RecordingAdmin());
@@ -109,7 +112,8 @@ final class ExpiryModelTest extends StateMachineFixture {
         List<CasEntry> entries = new ArrayList<>();
         model.versioned.forEach((key, value) ->
                 entries.add(new CasEntry(key, value.version(), value.value(), expiries.get(key))));
-        assertThat(engine.scanVersioned(KeyRange.ALL, 100, 1 << 20).entries()).isEqualTo(entries);
+        assertThat(engine.scanVersioned(new RangeScan(KeyRange.ALL, 100, 1 << 20)).entries())
+                .isEqualTo(entries);
         assertThat(
                         engine.scanVersioned(new RangeScan(KeyRange.ALL, 100, 1 << 20, false, true))
                                 .entries())
@@ -317,7 +321,12 @@ final class ExpiryModelTest extends StateMachineFixture {
 
         void catchUp() {
             KvStateMachine machine =
-                    new KvStateMachine(store.replicas(), REGION, new RegionBounds(1, RANGE), null);
+                    new KvStateMachine(
+                            store.replicas(),
+                            REGION,
+                            new RegionBounds(1, RANGE),
+                            null,
+                            new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
             for (var entry : log.subList((int) store.appliedIndex(REGION), log.size())) {
                 machine.apply(List.of(entry), new RecordingAdmin());
                 if (random.nextInt(300) == 0) {

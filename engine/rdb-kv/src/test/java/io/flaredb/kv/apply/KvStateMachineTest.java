@@ -4,16 +4,19 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,7 +46,8 @@ final class KvStateMachineTest extends StateMachineFixture {
                         (state, applied) -> {
                             assertThat(engine.applyState(REGION)).isEqualTo(state);
                             changes.addAll(applied);
-                        });
+                        },
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
     }
 
     private List<ApplyResult> run(RaftCommand... entries) {
@@ -194,7 +198,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                                 write(new Command.CompareAndSwap(B, 0, VALUE)))));
 
         assertThat(engine.scan(RANGE, 10, 1_000).entries()).containsExactly(new RawEntry(B, VALUE));
-        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+        assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
                 .containsExactly(new CasEntry(B, 2, VALUE));
     }
 
@@ -264,7 +268,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                 write(new Command.CasBatch(List.of(new CasStep.Swap(B, 1, VALUE)))),
                 write(new Command.CasIncrement(counter, 1)),
                 write(new Command.CompareAndSwap(created, 0, VALUE)));
-        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+        assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
                 .map(CasEntry::version)
                 .containsExactly(102L, 101L, 101L, 101L);
 
@@ -279,7 +283,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                 new RaftCommand.RaiseVersionBase(100),
                 new RaftCommand.RenewVersions(List.of(A, B)));
 
-        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+        assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
                 .containsExactly(new CasEntry(A, 101, VALUE));
     }
 

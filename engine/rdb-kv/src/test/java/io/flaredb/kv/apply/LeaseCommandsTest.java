@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -12,6 +13,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.meta.RegionBounds;
@@ -209,7 +211,8 @@ class LeaseCommandsTest extends StateMachineFixture {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, new KeyRange(Bytes.EMPTY, boundary)),
-                        null);
+                        null,
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         try (ApplyBatch batch = machine.newBatch()) {
             assertThatThrownBy(() -> batch.apply(grantTo("alice")))
                     .hasMessageContaining("outside the region");

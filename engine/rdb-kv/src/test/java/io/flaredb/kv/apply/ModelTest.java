@@ -167,7 +167,7 @@ class ModelTest {
         }
         assertThat(reversed).isEqualTo(raw.reversed());
         assertThat(engine.count(range, 1_000)).isEqualTo(new CountPage(raw.size(), null));
-        assertThat(engine.scanVersioned(range, 1_000, 1_000_000).entries())
+        assertThat(engine.scanVersioned(new RangeScan(range, 1_000, 1_000_000)).entries())
                 .isEqualTo(
                         model.versioned.entrySet().stream()
                                 .filter(entry -> range.contains(entry.getKey()))

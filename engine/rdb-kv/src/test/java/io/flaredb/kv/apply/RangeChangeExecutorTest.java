@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -17,6 +18,7 @@ import io.flaredb.kv.command.RaftCommand.Merge.Step;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
@@ -65,7 +67,12 @@ class RangeChangeExecutorTest extends StateMachineFixture {
     }
 
     private static KvStateMachine childOn(StorageEngine on) {
-        return new KvStateMachine(on.replicas(), CHILD, RegionBounds.NONE, null);
+        return new KvStateMachine(
+                on.replicas(),
+                CHILD,
+                RegionBounds.NONE,
+                null,
+                new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
     }
 
     private static List<ApplyResult> logOn(
@@ -301,7 +308,13 @@ class RangeChangeExecutorTest extends StateMachineFixture {
                         .allMatch(entry -> deadline.equals(entry.expiry()));
             }
         }
-        var child = new KvStateMachine(engine.replicas(), next, RegionBounds.NONE, null);
+        var child =
+                new KvStateMachine(
+                        engine.replicas(),
+                        next,
+                        RegionBounds.NONE,
+                        null,
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         Bytes lease = engine.scanLeases(KeyRange.ALL, 1, 999).entries().getFirst().key();
         var expireLease =
                 new RaftCommand.Write(new Command.ExpireLeases(List.of(lease), Outage.NONE));

@@ -6,6 +6,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import io.flaredb.storage.snapshot.SnapshotFiles;
@@ -139,7 +140,10 @@ final class TwoReplicas implements AutoCloseable {
         catchUp(1, 5);
         assertThat(checksum(replicas.get(0))).isEqualTo(checksum(replicas.get(1)));
         for (Replica replica : replicas) {
-            assertThat(replica.engine.scanVersioned(KeyRange.ALL, 1_000, 1_000_000).entries())
+            assertThat(
+                            replica.engine
+                                    .scanVersioned(new RangeScan(KeyRange.ALL, 1_000, 1_000_000))
+                                    .entries())
                     .isEqualTo(expected.get());
         }
     }

@@ -36,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Tests that deduplication records are stored in blocks and read back unchanged. */
 class ResultBlockTest extends StateMachineFixture {
     private static final int WINDOW = SessionTable.WINDOW;
-    private static final SessionId SESSION = new SessionId(0xfeed, 1_000);
+    private static final SessionId SESSION = new SessionId(0xfeed, 1_000, ClientRequestId.NO_OWNER);
     private static final Command CREATE =
             new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.utf8("v"));
 
@@ -262,7 +262,7 @@ class ResultBlockTest extends StateMachineFixture {
     @Test
     void failsToLoadTruncatedOrOrphanedBlock() {
         apply(engine, List.of(swapping(1, 1)), 1);
-        for (SessionId session : List.of(SESSION, new SessionId(1, 1))) {
+        for (SessionId session : List.of(SESSION, new SessionId(1, 1, ClientRequestId.NO_OWNER))) {
             Bytes key =
                     Bytes.wrap(new SessionKeys(REGION, SessionKeys.FIRST_AREA).block(session, 0));
             List<RawEntry> before = stored();

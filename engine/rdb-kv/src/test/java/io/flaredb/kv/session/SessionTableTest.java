@@ -38,7 +38,8 @@ class SessionTableTest extends StateMachineFixture {
     void addsResultToBlockThatWasEmptied() {
         SessionState session =
                 new SessionState(
-                        SessionTable.open(engine.replicas(), REGION).reader(), new SessionId(1, 1));
+                        SessionTable.open(engine.replicas(), REGION).reader(),
+                        new SessionId(1, 1, ClientRequestId.NO_OWNER));
         session.put(3, ResultCodec.fenced());
         assertThat(session.outcome(3)).isNotNull();
         session.raiseLowest(4);

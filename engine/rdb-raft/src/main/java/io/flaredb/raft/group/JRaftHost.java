@@ -122,7 +122,13 @@ public final class JRaftHost implements RaftHost {
                         credentials,
                         options.role(),
                         JRaftExecutors.of(options.role())::execute);
-        this.snapshotSender = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
+        this.snapshotSender =
+                new SnapshotSender(
+                        options,
+                        engine.replicas(),
+                        this::find,
+                        onFatal,
+                        SnapshotSender.STALL_TIMEOUT);
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout(), voteClock);
         this.service = new RaftService(snapshotSender, voteGuard);
         service.reportLowDiskSpace(engine.replicas().diskSpace()::isLow);

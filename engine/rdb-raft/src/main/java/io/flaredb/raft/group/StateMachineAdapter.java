@@ -126,8 +126,7 @@ final class StateMachineAdapter<R> implements StateMachine {
                 throw new DataCorruptionException(
                         ("the Raft log of region %s is corrupt: applied entries from index"
                                         + " %s onward are missing")
-                                .formatted(region, Long.toUnsignedString(first)),
-                        null);
+                                .formatted(region, Long.toUnsignedString(first)));
             }
             long startNanos = System.nanoTime();
             List<R> results = machine.apply(List.copyOf(batch));

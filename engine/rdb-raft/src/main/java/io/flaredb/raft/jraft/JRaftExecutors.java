@@ -19,10 +19,8 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -164,15 +162,6 @@ public final class JRaftExecutors {
         throw e;
     }
 
-    private static ThreadFactory daemonThreadFactory(String name) {
-        AtomicInteger threadCount = new AtomicInteger();
-        return task ->
-                Thread.ofPlatform()
-                        .daemon()
-                        .name(name + "-" + threadCount.incrementAndGet())
-                        .unstarted(task);
-    }
-
     private static final class Pool extends ThreadPoolExecutor {
         private final @Nullable ThreadPoolExecutor flushes; // null in the flush pool itself
 
@@ -183,7 +172,7 @@ public final class JRaftExecutors {
                     0,
                     TimeUnit.SECONDS,
                     new LinkedBlockingQueue<>(),
-                    daemonThreadFactory(name),
+                    Thread.ofPlatform().daemon().name(name + "-", 1).factory(),
                     JRaftExecutors::reject);
             this.flushes = flushes;
             try {

@@ -8,7 +8,6 @@ import io.flaredb.shaded.jraft.conf.ConfigurationManager;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.LogEntry;
 import io.flaredb.shaded.jraft.entity.PeerId;
-import io.flaredb.shaded.jraft.entity.codec.LogEntryEncoder;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Decoder;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Encoder;
 import io.flaredb.shaded.jraft.option.LogStorageOptions;
@@ -30,7 +29,6 @@ public final class EngineLogStorage implements LogStorage {
     private final RaftLog log;
     private final Consumer<Throwable> onFatal;
     private final EntryCache cache = new EntryCache(this::read);
-    private final LogEntryEncoder encoder = V2Encoder.INSTANCE;
 
     public EngineLogStorage(RaftLog log, Consumer<Throwable> onFatal) {
         this.log = log;
@@ -142,12 +140,12 @@ public final class EngineLogStorage implements LogStorage {
         return entries.size();
     }
 
-    private List<RaftLog.Entry> encode(List<LogEntry> entries) {
+    static List<RaftLog.Entry> encode(List<LogEntry> entries) {
         List<RaftLog.Entry> encoded = new ArrayList<>(entries.size());
         for (LogEntry entry : entries) {
             encoded.add(
                     new RaftLog.Entry(
-                            encoder.encode(entry),
+                            V2Encoder.INSTANCE.encode(entry),
                             entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION));
         }
         return encoded;

@@ -38,7 +38,7 @@ public final class EngineMetaStorage implements RaftMetaStorage {
         node = options.getNode();
         state = log.hardState();
         if (!state.vote().isEmpty() && PeerIdCodec.parseCanonical(state.vote()) == null) {
-            throw new DataCorruptionException("the persisted Raft vote is corrupt", null);
+            throw new DataCorruptionException("the persisted Raft vote is corrupt");
         }
         return true;
     }

@@ -1,5 +1,6 @@
 package io.flaredb.raft.log;
 
+import com.google.common.collect.Lists;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
@@ -7,7 +8,6 @@ import io.flaredb.shaded.jraft.entity.LogEntry;
 import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.entity.PeerId;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
-import io.flaredb.shaded.jraft.entity.codec.v2.V2Encoder;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -144,9 +144,7 @@ public final class RaftLogEditor {
         joint.setOldPeers(voters);
         entries.add(joint);
         entries.add(configurationOf(voters));
-        for (int i = 0; i < entries.size(); i += ENTRIES_PER_APPEND) {
-            append(term, entries.subList(i, Math.min(entries.size(), i + ENTRIES_PER_APPEND)));
-        }
+        Lists.partition(entries, ENTRIES_PER_APPEND).forEach(part -> append(term, part));
     }
 
     /**
@@ -186,15 +184,10 @@ public final class RaftLogEditor {
 
     private void append(long term, List<LogEntry> entries) {
         long first = log.lastIndex() + 1;
-        List<RaftLog.Entry> encoded = new ArrayList<>();
-        for (LogEntry entry : entries) {
-            entry.setId(new LogId(first + encoded.size(), term));
-            encoded.add(
-                    new RaftLog.Entry(
-                            V2Encoder.INSTANCE.encode(entry),
-                            entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION));
+        for (int i = 0; i < entries.size(); i++) {
+            entries.get(i).setId(new LogId(first + i, term));
         }
-        log.append(first, encoded);
+        log.append(first, EngineLogStorage.encode(entries));
     }
 
     private long lastIndex() {

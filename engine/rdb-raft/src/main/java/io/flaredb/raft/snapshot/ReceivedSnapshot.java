@@ -38,10 +38,6 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
         this.directory = directory;
     }
 
-    SnapshotLocation location() {
-        return location;
-    }
-
     ApplyState applyState() {
         return snapshotFiles.applyState();
     }

@@ -1,5 +1,6 @@
 package io.flaredb.raft.snapshot;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.PeerIdCodec;
@@ -78,16 +79,8 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
         if (receiver != null) {
             receiver.abort();
         }
-        boolean interrupted = false;
-        while (thread != Thread.currentThread() && thread.isAlive()) {
-            try {
-                thread.join();
-            } catch (InterruptedException e) {
-                interrupted = true; // keep waiting: the thread uses the storage engine
-            }
-        }
-        if (interrupted) {
-            Thread.currentThread().interrupt();
+        if (thread != Thread.currentThread()) {
+            Uninterruptibles.joinUninterruptibly(thread); // the thread uses the storage engine
         }
     }
 

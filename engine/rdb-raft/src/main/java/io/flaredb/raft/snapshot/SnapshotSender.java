@@ -1,5 +1,6 @@
 package io.flaredb.raft.snapshot;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
@@ -61,7 +62,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
      * The maximum time for which a receiver may accept no data. A stalled transfer occupies one of
      * the few sender threads.
      */
-    private static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
+    public static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
 
     private final RaftOptions options;
     private final ReplicaStorage replicas;
@@ -86,14 +87,6 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
      * @param onFatal called when corrupt data is detected during an export
      */
     public SnapshotSender(
-            RaftOptions options,
-            ReplicaStorage replicas,
-            ReplicaLookup groups,
-            Consumer<Throwable> onFatal) {
-        this(options, replicas, groups, onFatal, STALL_TIMEOUT);
-    }
-
-    SnapshotSender(
             RaftOptions options,
             ReplicaStorage replicas,
             ReplicaLookup groups,
@@ -137,17 +130,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     public void close() {
         closing = true;
         threads.shutdownNow();
-        boolean interrupted = false;
-        while (!threads.isTerminated()) { // the threads use the storage engine
-            try {
-                threads.awaitTermination(1, TimeUnit.SECONDS);
-            } catch (InterruptedException e) {
-                interrupted = true;
-            }
-        }
-        if (interrupted) {
-            Thread.currentThread().interrupt();
-        }
+        Uninterruptibles.awaitTerminationUninterruptibly(threads); // they use the storage engine
     }
 
     /** Sends a snapshot and reports every failure to the receiver, which has no timeout. */

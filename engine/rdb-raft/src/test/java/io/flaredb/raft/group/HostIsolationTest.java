@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
@@ -90,7 +91,12 @@ class HostIsolationTest {
         JRaftHost host =
                 JRaftHost.open(
                         engine,
-                        cluster.options(id).withRole(HostRole.PLACEMENT_DRIVER),
+                        new RaftOptions(
+                                cluster.options(id).clusterId(),
+                                id,
+                                cluster.options(id).timing(),
+                                cluster.options(id).snapshotAfterEntries(),
+                                HostRole.PLACEMENT_DRIVER),
                         other -> cluster.store(other).server.address(),
                         InsecureChannelCredentials.create(),
                         cluster.store(id).fatal::add);

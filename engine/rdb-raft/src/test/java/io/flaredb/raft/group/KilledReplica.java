@@ -2,6 +2,7 @@ package io.flaredb.raft.group;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
@@ -23,7 +24,8 @@ final class KilledReplica {
     public static void main(String[] args) throws InterruptedException {
         long clusterId = Long.parseLong(args[1]);
         int first = Integer.parseInt(args[2]);
-        RaftOptions options = new RaftOptions(clusterId, 1, TestCluster.FAST_ELECTIONS, 500);
+        RaftOptions options =
+                new RaftOptions(clusterId, 1, TestCluster.FAST_ELECTIONS, 500, HostRole.STORE);
         try (TestStore store =
                 new TestStore(
                         Path.of(args[0]), options, new ConcurrentHashMap<Long, HostAndPort>())) {

@@ -3,10 +3,13 @@ package io.flaredb.raft.snapshot;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.storage.RegionId;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -74,7 +77,12 @@ class LogCompactionSchedulerTest {
                 new SnapshotManager(
                         BUSY,
                         cluster.store(1).engine.replicas(),
-                        RaftOptions.defaults(1, 1),
+                        new RaftOptions(
+                                1,
+                                1,
+                                RaftTiming.of(Duration.ofSeconds(1)),
+                                100_000,
+                                HostRole.STORE),
                         null,
                         new LogCompactionScheduler(),
                         unused -> {});

@@ -131,7 +131,7 @@ class SnapshotReceiverTest {
         await().atMost(TestCluster.DEADLINE).until(joined::isDone);
         assertThat(receiver.isOk()).isTrue();
         ReceivedSnapshot fetched = Objects.requireNonNull(receiver.getReader());
-        assertThat(fetched.location()).isEqualTo(snapshot(15));
+        assertThat(fetched.generateURIForCopy()).isEqualTo(snapshot(15).uri());
         assertThat(content()).isEqualTo("records");
     }
 

@@ -9,7 +9,9 @@ import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.Entry;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
@@ -38,7 +40,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Verifies that every snapshot request terminates, because the receiver has no timeout. */
 class SnapshotSenderTest {
-    private static final RaftOptions OPTIONS = RaftOptions.defaults(1, 1);
+    private static final RaftOptions OPTIONS =
+            new RaftOptions(1, 1, RaftTiming.of(Duration.ofSeconds(1)), 100_000, HostRole.STORE);
     private static final FetchRegionRequest REQUEST =
             FetchRegionRequest.newBuilder()
                     .setClusterId(OPTIONS.clusterId())
@@ -149,7 +152,12 @@ class SnapshotSenderTest {
         StatusObserver observer = new StatusObserver(true);
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
                 SnapshotSender snapshotSender =
-                        new SnapshotSender(OPTIONS, engine.replicas(), groups, fatal::add)) {
+                        new SnapshotSender(
+                                OPTIONS,
+                                engine.replicas(),
+                                groups,
+                                fatal::add,
+                                SnapshotSender.STALL_TIMEOUT)) {
             snapshotSender.send(request, observer);
             await().atMost(TestCluster.DEADLINE).until(observer.status::isDone);
         }
@@ -172,7 +180,11 @@ class SnapshotSenderTest {
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
                 SnapshotSender snapshotSender =
                         new SnapshotSender(
-                                OPTIONS, engine.replicas(), (region, self) -> source, fatal::add)) {
+                                OPTIONS,
+                                engine.replicas(),
+                                (region, self) -> source,
+                                fatal::add,
+                                SnapshotSender.STALL_TIMEOUT)) {
             try (StorageBatch batch = engine.replicas().newBatch(TestCluster.REGION)) {
                 batch.raise(RegionVariable.REGION_TIME, 42);
                 batch.commit();

@@ -7,6 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOptions;
@@ -76,7 +77,12 @@ public final class TestCluster implements AutoCloseable {
 
     public RaftOptions options(long storeId) {
         return new RaftOptions(
-                clusterId, storeId, FAST_ELECTIONS, snapshotAfterEntries, sendBytesPerSecond);
+                clusterId,
+                storeId,
+                FAST_ELECTIONS,
+                snapshotAfterEntries,
+                sendBytesPerSecond,
+                HostRole.STORE);
     }
 
     public TestStore open(long storeId) {

@@ -171,7 +171,6 @@ public final class CasRecord {
     private static DataCorruptionException corrupt(Bytes key, ColumnFamily family, String field) {
         return new DataCorruptionException(
                 "the entry of key %s in column family %s has no %s"
-                        .formatted(key, family.familyName(), field),
-                null);
+                        .formatted(key, family.familyName(), field));
     }
 }

@@ -162,8 +162,7 @@ public final class DataDirectory implements AutoCloseable {
                 throw new DataDirectoryUnusableException(
                         ("data directory %s is not empty and does not belong to FlareDB: it"
                                         + " contains %s; use an empty or new directory")
-                                .formatted(directory, name),
-                        null);
+                                .formatted(directory, name));
             }
         }
     }
@@ -214,8 +213,7 @@ public final class DataDirectory implements AutoCloseable {
         if (wasReplaced()) {
             throw new DataCorruptionException(
                     "data directory %s was replaced while it was open, by a mount or a rename"
-                            .formatted(path),
-                    null);
+                            .formatted(path));
         }
     }
 
@@ -361,8 +359,7 @@ public final class DataDirectory implements AutoCloseable {
             throw new DataDirectoryUnusableException(
                     ("data directory %s cannot be used: RocksDB does not support characters beyond"
                                     + " U+FFFF, such as emoji, in a path; choose another path")
-                            .formatted(path),
-                    null);
+                            .formatted(path));
         }
     }
 

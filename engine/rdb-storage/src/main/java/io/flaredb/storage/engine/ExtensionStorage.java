@@ -5,7 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.rocks.EntryCursor;
-import io.flaredb.storage.rocks.MergedSnapshot;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
@@ -36,10 +36,7 @@ public final class ExtensionStorage implements ExtensionReader {
 
     @Override
     public void scan(KeyRange range, Visitor visitor) {
-        atSnapshot(snapshot -> {
-            snapshot.scan(range, visitor);
-            return true;
-        });
+        reader.atSnapshot(snapshot -> visit(snapshot, range, false, visitor));
     }
 
     /** Returns the first namespace that has an entry in a range, or null if there is none. */
@@ -54,7 +51,7 @@ public final class ExtensionStorage implements ExtensionReader {
         return reader.atSnapshot(snapshot -> query.apply(new SnapshotView(snapshot)));
     }
 
-    private record SnapshotView(MergedSnapshot snapshot) implements ExtensionReader {
+    private record SnapshotView(EntrySnapshot snapshot) implements ExtensionReader {
         @Override
         public byte @Nullable [] get(Bytes key) {
             return snapshot.get(FAMILY, key);
@@ -62,24 +59,27 @@ public final class ExtensionStorage implements ExtensionReader {
 
         @Override
         public void scan(KeyRange range, Visitor visitor) {
-            visit(range, false, visitor);
+            visit(snapshot, range, false, visitor);
         }
 
         @Override
         public void scanBackward(KeyRange range, Visitor visitor) {
-            visit(range, true, visitor);
+            visit(snapshot, range, true, visitor);
         }
+    }
 
-        private void visit(KeyRange range, boolean isBackward, Visitor visitor) {
-            if (range.isEmpty()) {
-                return;
+    /** Returns false if the visitor has ended the scan. */
+    static boolean visit(
+            EntrySnapshot snapshot, KeyRange range, boolean isBackward, Visitor visitor) {
+        if (range.isEmpty()) {
+            return true;
+        }
+        try (EntryCursor cursor = snapshot.cursor(FAMILY, range, isBackward)) {
+            boolean wanted = true;
+            while (wanted && cursor.next()) {
+                wanted = visitor.visit(Bytes.wrap(cursor.key()), cursor.value());
             }
-            try (EntryCursor cursor = snapshot.cursor(FAMILY, range, isBackward)) {
-                boolean wanted = true;
-                while (wanted && cursor.next()) {
-                    wanted = visitor.visit(Bytes.wrap(cursor.key()), cursor.value());
-                }
-            }
+            return wanted;
         }
     }
 }

@@ -6,7 +6,6 @@ import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.cas.CasEntry;
@@ -14,10 +13,9 @@ import io.flaredb.storage.cas.CasEvaluator;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
-import io.flaredb.storage.meta.RegionMetadata;
-import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import io.flaredb.storage.rocks.MergedSnapshot;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -25,8 +23,6 @@ import java.util.List;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.Range;
-import org.rocksdb.Slice;
 
 /**
  * Reads committed raw and CAS entries. {@link StorageEngine} documents the operations.
@@ -59,7 +55,7 @@ final class KvReader implements CasEvaluator.CommittedState {
             // The key may change between two reads.
             stored =
                     this.<byte @Nullable []>atSnapshot(
-                            snapshot -> getRecord(snapshot::get, ColumnFamily.CAS, key));
+                            snapshot -> getRecord(snapshot, ColumnFamily.CAS, key));
         }
         return stored == null ? null : CasRecord.decode(key, stored);
     }
@@ -105,24 +101,8 @@ final class KvReader implements CasEvaluator.CommittedState {
         return stored == null || CasRecord.isStub(stored) ? null : CasRecord.decode(key, stored);
     }
 
-    BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
-        return getAll(ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry);
-    }
-
-    BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
-        return getAll(ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry);
-    }
-
-    private <E> BatchPage<E> getAll(
-            ColumnFamily family,
-            List<Bytes> keys,
-            long maxBytes,
-            BiFunction<Bytes, byte[], E> decode) {
-        return atSnapshot(snapshot -> getAll(snapshot::get, family, keys, maxBytes, decode));
-    }
-
     /** Returns a key's record, or null if the key is absent. */
-    static byte @Nullable [] getRecord(PointRead source, ColumnFamily family, Bytes key) {
+    static byte @Nullable [] getRecord(EntrySnapshot source, ColumnFamily family, Bytes key) {
         byte[] stored = source.get(family, key);
         return stored == null ? null : resolveStub(source, family, key, stored);
     }
@@ -131,7 +111,7 @@ final class KvReader implements CasEvaluator.CommittedState {
      * Returns the stub itself if its record is missing, so that decoding reports the corruption.
      */
     private static byte[] resolveStub(
-            PointRead source, ColumnFamily family, Bytes key, byte[] stored) {
+            EntrySnapshot source, ColumnFamily family, Bytes key, byte[] stored) {
         byte[] large =
                 family == ColumnFamily.CAS && CasRecord.isStub(stored)
                         ? source.get(ColumnFamily.LARGE_CAS, key)
@@ -141,7 +121,7 @@ final class KvReader implements CasEvaluator.CommittedState {
 
     /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
     static <E> BatchPage<E> getAll(
-            PointRead source,
+            EntrySnapshot source,
             ColumnFamily family,
             List<Bytes> keys,
             long maxBytes,
@@ -162,39 +142,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         return new BatchPage<>(found, keys.size());
     }
 
-    ScanPage<RawEntry> scan(RangeScan scan) {
-        return scan(ColumnFamily.RAW, scan, KvReader::rawEntry);
-    }
-
-    ScanPage<RawEntry> scanExtensions(RangeScan scan) {
-        return scan(ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry);
-    }
-
-    ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return scan(ColumnFamily.CAS, scan, KvReader::casEntry);
-    }
-
-    <E> ScanPage<E> scan(ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
-        return atSnapshot(snapshot ->
-                scan(
-                        snapshot.cursor(family, scan.range(), scan.reverse()),
-                        snapshot::get,
-                        family,
-                        scan,
-                        decode));
-    }
-
-    AppliedPage scanVersioned(RegionId region, RangeScan scan) {
-        return atSnapshot(snapshot -> {
-            long applied = RegionMetadata.readAppliedIndex(snapshot, region);
-            EntryCursor cursor = snapshot.cursor(ColumnFamily.CAS, scan.range(), scan.reverse());
-            return new AppliedPage(
-                    scan(cursor, snapshot::get, ColumnFamily.CAS, scan, KvReader::casEntry),
-                    applied);
-        });
-    }
-
-    <T extends @Nullable Object> T atSnapshot(Function<MergedSnapshot, T> reader) {
+    <T extends @Nullable Object> T atSnapshot(Function<EntrySnapshot, T> reader) {
         return handle.<T>use(store -> {
             try (MergedSnapshot snapshot = store.mergedSnapshot()) {
                 return reader.apply(snapshot);
@@ -211,10 +159,9 @@ final class KvReader implements CasEvaluator.CommittedState {
         return CasRecord.encode(new CasValue(header.version(), Bytes.EMPTY, header.expiry()));
     }
 
-    /** Reads a page from a cursor and closes it. */
+    /** Reads one page of a scan. */
     static <E> ScanPage<E> scan(
-            EntryCursor cursor,
-            PointRead source,
+            EntrySnapshot source,
             ColumnFamily family,
             RangeScan scan,
             BiFunction<Bytes, byte[], E> decode) {
@@ -222,7 +169,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         long returnedBytes = 0;
         long skippedBytes = 0;
         Bytes lastKey = null;
-        try (cursor) {
+        try (EntryCursor cursor = source.cursor(family, scan.range(), scan.reverse())) {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
                 Bytes resumeKey = scan.reverse() ? lastKey : key;
@@ -251,19 +198,15 @@ final class KvReader implements CasEvaluator.CommittedState {
         return new ScanPage<>(entries, null);
     }
 
-    CountPage count(ColumnFamily family, KeyRange range, int limit) {
+    /** Counts the keys of one page. */
+    static CountPage count(EntrySnapshot source, ColumnFamily family, KeyRange range, int limit) {
         if (limit < 1) {
             throw new IllegalArgumentException(
                     "count limit is " + limit + "; it must be at least 1");
         }
-        return atSnapshot(snapshot -> count(snapshot.cursor(family, range, false), limit));
-    }
-
-    /** Counts a page from a cursor and closes it. */
-    static CountPage count(EntryCursor cursor, int limit) {
         long count = 0;
         long skippedBytes = 0;
-        try (cursor) {
+        try (EntryCursor cursor = source.cursor(family, range, false)) {
             for (; cursor.next(); count++) {
                 if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
                     return new CountPage(count, Bytes.wrap(cursor.key()));
@@ -279,34 +222,15 @@ final class KvReader implements CasEvaluator.CommittedState {
             if (drainFirst) {
                 store.drainBeforeRead();
             }
-            List<Slice> bounds = new ArrayList<>();
-            try {
-                List<Range> nativeRanges = new ArrayList<>();
-                for (KeyRange range : ranges) {
-                    Bytes end = range.isEmpty() ? range.startInclusive() : KeyRangeSet.endOf(range);
-                    Slice from = new Slice(range.startInclusive().unsafeArray());
-                    bounds.add(from);
-                    Slice to = new Slice(end.unsafeArray());
-                    bounds.add(to);
-                    nativeRanges.add(new Range(from, to));
+            long[] totals = new long[ranges.size()];
+            for (ColumnFamily family : ColumnFamily.replicated()) {
+                if (family.isKeyedByUserKey()) {
+                    Arrays.setAll(
+                            totals, i -> totals[i] + store.approximateBytes(family, ranges.get(i)));
                 }
-                long[] totals = new long[ranges.size()];
-                for (ColumnFamily family : ColumnFamily.replicated()) {
-                    if (family.isKeyedByUserKey()) {
-                        long[] sizes = store.approximateSizesBytes(family, nativeRanges);
-                        Arrays.setAll(totals, i -> totals[i] + sizes[i]);
-                    }
-                }
-                return totals;
-            } finally {
-                bounds.forEach(Slice::close);
             }
+            return totals;
         });
-    }
-
-    /** Reads stored entries at one point in time. */
-    interface PointRead {
-        byte @Nullable [] get(ColumnFamily family, Bytes key);
     }
 
     enum Source {

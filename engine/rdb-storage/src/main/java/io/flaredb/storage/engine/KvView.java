@@ -11,7 +11,10 @@ import io.flaredb.storage.cas.CasValue;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Reads the key spaces, either live or as pinned. {@link StorageEngine} documents the methods. */
+/**
+ * Reads the key spaces, either live or as pinned. {@link AbstractKvView} and {@link StorageEngine}
+ * document the methods.
+ */
 public interface KvView {
     @Nullable Bytes get(Bytes key);
 

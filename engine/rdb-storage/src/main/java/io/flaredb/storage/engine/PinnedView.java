@@ -2,21 +2,16 @@ package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.CountPage;
-import io.flaredb.storage.RawEntry;
-import io.flaredb.storage.ScanPage;
-import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.DeadlineConverter;
+import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
-import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ReadOptions;
@@ -28,10 +23,9 @@ import org.rocksdb.Snapshot;
  *
  * <p>Thread-safe. A read that starts after {@link #close} may throw {@link ReleasedException}.
  */
-public final class PinnedView implements KvView, AutoCloseable {
+public final class PinnedView extends AbstractKvView implements AutoCloseable {
     /** The view was closed, or RocksDB was reopened. */
     public static final class ReleasedException extends RuntimeException {
-        private static final long serialVersionUID = 1;
 
         private ReleasedException() {
             super("the pinned view was released");
@@ -75,52 +69,6 @@ public final class PinnedView implements KvView, AutoCloseable {
         return stored == null ? null : toRegionTime.value(key, CasRecord.decode(key, stored));
     }
 
-    @Override
-    public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
-        return read(options ->
-                KvReader.getAll(
-                        source(options), ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry));
-    }
-
-    @Override
-    public ScanPage<RawEntry> scan(RangeScan scan) {
-        return scanFamily(ColumnFamily.RAW, scan, KvReader::rawEntry);
-    }
-
-    @Override
-    public CountPage count(KeyRange range, int limit) {
-        return read(
-                options -> KvReader.count(cursor(options, ColumnFamily.RAW, range, false), limit));
-    }
-
-    @Override
-    public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
-        return read(options ->
-                toRegionTime.page(
-                        KvReader.getAll(
-                                source(options),
-                                ColumnFamily.CAS,
-                                keys,
-                                maxBytes,
-                                KvReader::casEntry)));
-    }
-
-    @Override
-    public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return toRegionTime.page(scanFamily(ColumnFamily.CAS, scan, KvReader::casEntry));
-    }
-
-    @Override
-    public CountPage countVersioned(KeyRange range, int limit) {
-        return read(
-                options -> KvReader.count(cursor(options, ColumnFamily.CAS, range, false), limit));
-    }
-
-    @Override
-    public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
-        return scanFamily(ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry);
-    }
-
     /** Returns a reader of the extensions' entries in this view. */
     public ExtensionReader extensions() {
         return new ExtensionReader() {
@@ -131,62 +79,43 @@ public final class PinnedView implements KvView, AutoCloseable {
 
             @Override
             public void scan(KeyRange range, Visitor visitor) {
-                var unused =
-                        range.isEmpty()
-                                || read(options -> {
-                                    try (RangeCursor cursor =
-                                            cursor(
-                                                    options,
-                                                    ColumnFamily.EXTENSIONS,
-                                                    range,
-                                                    false)) {
-                                        boolean wanted = true;
-                                        while (wanted && cursor.next()) {
-                                            wanted =
-                                                    visitor.visit(
-                                                            Bytes.wrap(cursor.key()),
-                                                            cursor.value());
-                                        }
-                                        return wanted;
-                                    }
-                                });
+                if (!range.isEmpty()) {
+                    atSnapshot(view -> ExtensionStorage.visit(view, range, false, visitor));
+                }
             }
         };
     }
 
     private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
-        return this.<byte @Nullable []>read(
-                options -> KvReader.getRecord(source(options), family, key));
+        return this.<byte @Nullable []>atSnapshot(view -> KvReader.getRecord(view, family, key));
     }
 
-    private KvReader.PointRead source(ReadOptions options) {
-        return (family, key) -> store.get(family, options, key.unsafeArray());
+    private record Reader(RocksStore store, ReadOptions options) implements EntrySnapshot {
+        @Override
+        public byte @Nullable [] get(ColumnFamily family, Bytes key) {
+            return store.get(family, options, key.unsafeArray());
+        }
+
+        @Override
+        public EntryCursor cursor(ColumnFamily family, KeyRange range, boolean reverse) {
+            return new RangeCursor(store, family, range, options.setFillCache(false), reverse);
+        }
     }
 
-    private <E> ScanPage<E> scanFamily(
-            ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
-        return read(options ->
-                KvReader.scan(
-                        cursor(options, family, scan.range(), scan.reverse()),
-                        source(options),
-                        family,
-                        scan,
-                        decode));
+    @Override
+    DeadlineConverter toRegionTime() {
+        return toRegionTime;
     }
 
-    private RangeCursor cursor(
-            ReadOptions options, ColumnFamily family, KeyRange range, boolean reverse) {
-        return new RangeCursor(store, family, range, options.setFillCache(false), reverse);
-    }
-
-    private <T extends @Nullable Object> T read(Function<ReadOptions, T> reader) {
+    @Override
+    <T extends @Nullable Object> T atSnapshot(Function<EntrySnapshot, T> query) {
         return handle.<T>use(current -> {
             if (current != store
                     || references.getAndUpdate(count -> count == 0 ? 0 : count + 1) == 0) {
                 throw new ReleasedException();
             }
             try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
-                return reader.apply(options);
+                return query.apply(new Reader(store, options));
             } finally {
                 dropReference();
             }

@@ -38,7 +38,7 @@ final class RaftLogOpener {
             RocksHandle data,
             @Nullable ProcessRole expected) {
         checkRole(directory, data, expected);
-        if (get(data, StateKey.RAFT_LOG_CREATED) == null) {
+        if (data.get(StateKey.RAFT_LOG_CREATED) == null) {
             create(directory, options);
             record(directory, data);
         }
@@ -47,7 +47,7 @@ final class RaftLogOpener {
 
     private static void checkRole(
             DataDirectory directory, RocksHandle data, @Nullable ProcessRole expected) {
-        byte[] identity = get(data, StateKey.IDENTITY);
+        byte[] identity = data.get(StateKey.IDENTITY);
         if (identity == null) {
             return;
         }
@@ -56,25 +56,20 @@ final class RaftLogOpener {
             throw new DataDirectoryUnusableException(
                     "data directory %s belongs to %s, not to %s"
                             .formatted(
-                                    directory.path(), stored.description(), expected.description()),
-                    null);
+                                    directory.path(),
+                                    stored.description(),
+                                    expected.description()));
         }
     }
 
-    private static byte @Nullable [] get(RocksHandle data, StateKey key) {
-        return data.<byte @Nullable []>use(
-                store -> store.get(ColumnFamily.RAFT_STATE, key.encode()));
-    }
-
     private static void record(DataDirectory directory, RocksHandle data) {
-        data.<@Nullable Void>use(store -> {
+        data.run(store -> {
             try (WriteBatch batch = new WriteBatch()) {
                 batch.put(
                         store.handle(ColumnFamily.RAFT_STATE),
                         StateKey.RAFT_LOG_CREATED.encode(),
                         new byte[0]);
                 store.write(batch);
-                return null;
             } catch (RocksDBException e) {
                 throw RocksErrors.onOpen(directory.path(), e);
             }
@@ -86,8 +81,7 @@ final class RaftLogOpener {
         if (RaftLogStore.isInUse(path)) {
             throw new DataCorruptionException(
                     "data directory %s is corrupt: it has a Raft log, but its other data is missing"
-                            .formatted(path),
-                    null);
+                            .formatted(path));
         }
         directory.deleteSubdirectory(RaftLogStore.DIRECTORY);
         RaftLogStore.create(directory, options);

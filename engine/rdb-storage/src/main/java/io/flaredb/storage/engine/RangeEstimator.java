@@ -3,7 +3,6 @@ package io.flaredb.storage.engine;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.ArrayList;
@@ -13,9 +12,7 @@ import java.util.List;
 import java.util.NavigableSet;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.Range;
 import org.rocksdb.ReadOptions;
-import org.rocksdb.Slice;
 
 /**
  * Estimates the size and the middle of the raw and CAS data in a key range.
@@ -110,7 +107,7 @@ public final class RangeEstimator {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
                 if (bytes > limitBytes) {
-                    long total = storedBytes(store, family, range);
+                    long total = store.approximateBytes(family, range);
                     long files = store.approximateFileBytes(family, range);
                     long scanned =
                             store.approximateFileBytes(
@@ -136,13 +133,6 @@ public final class RangeEstimator {
             }
         }
         return new Estimate(bytes, keys, true);
-    }
-
-    private static long storedBytes(RocksStore store, ColumnFamily family, KeyRange range) {
-        try (Slice start = new Slice(range.startInclusive().unsafeArray());
-                Slice end = new Slice(KeyRangeSet.endOf(range).unsafeArray())) {
-            return store.approximateSizesBytes(family, List.of(new Range(start, end)))[0];
-        }
     }
 
     /**

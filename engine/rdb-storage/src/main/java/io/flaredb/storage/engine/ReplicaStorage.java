@@ -44,8 +44,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -326,7 +326,7 @@ public final class ReplicaStorage {
             BooleanSupplier cancelled,
             Executor executor) {
         CompletableFuture<RegionChecksum> result = new CompletableFuture<>();
-        CountDownLatch snapshotTaken = new CountDownLatch(1);
+        Semaphore snapshotTaken = new Semaphore(0);
         executor.execute(() -> {
             try {
                 result.complete(
@@ -337,24 +337,15 @@ public final class ReplicaStorage {
                                         range,
                                         canonicalizer,
                                         cancelled,
-                                        snapshotTaken::countDown)));
+                                        snapshotTaken::release)));
             } catch (RuntimeException | Error e) {
                 result.completeExceptionally(e);
             } finally {
-                snapshotTaken.countDown();
+                snapshotTaken.release();
             }
         });
-        boolean interrupted = false;
-        while (snapshotTaken.getCount() > 0) {
-            try {
-                snapshotTaken.await();
-            } catch (InterruptedException e) {
-                interrupted = true; // keep waiting: the caller relies on the snapshot
-            }
-        }
-        if (interrupted) {
-            Thread.currentThread().interrupt();
-        }
+        snapshotTaken.acquireUninterruptibly(); // the caller relies on the snapshot
+
         return result;
     }
 
@@ -508,10 +499,7 @@ public final class ReplicaStorage {
     }
 
     private void compact(ColumnFamily family, RegionId region, KeyRange range) {
-        rocks.<@Nullable Void>use(database -> {
-            database.compact(family, family.rangeOf(region, range));
-            return null;
-        });
+        rocks.run(database -> database.compact(family, family.rangeOf(region, range)));
     }
 
     private void ingest(SnapshotFiles snapshot) {
@@ -674,8 +662,7 @@ public final class ReplicaStorage {
     }
 
     private byte @Nullable [] installState(RegionId region) {
-        byte[] key = new StateKey(region, Kind.INSTALLING).encode();
-        return rocks.<byte @Nullable []>use(database -> database.get(ColumnFamily.RAFT_STATE, key));
+        return rocks.get(new StateKey(region, Kind.INSTALLING));
     }
 
     /**
@@ -709,8 +696,7 @@ public final class ReplicaStorage {
 
     /** Returns whether this store has ever destroyed a replica of the region. Reads from disk. */
     public boolean hasTombstone(RegionId region) {
-        byte[] key = new StateKey(region, Kind.TOMBSTONE).encode();
-        return rocks.use(database -> database.get(ColumnFamily.RAFT_STATE, key) != null);
+        return rocks.get(new StateKey(region, Kind.TOMBSTONE)) != null;
     }
 
     /** Durably deletes the Raft log and the metadata of a replica that has no data. */
@@ -798,8 +784,7 @@ public final class ReplicaStorage {
 
         @Override
         public byte @Nullable [] snapshot(RegionId region) {
-            byte[] key = new StateKey(region, Kind.SNAPSHOT).encode();
-            return rocks.<byte @Nullable []>use(store -> store.get(ColumnFamily.RAFT_STATE, key));
+            return rocks.get(new StateKey(region, Kind.SNAPSHOT));
         }
 
         @Override

@@ -9,6 +9,7 @@ import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
@@ -16,6 +17,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -174,19 +176,17 @@ public final class RocksHandle implements AutoCloseable {
         }
     }
 
-    /** Waits for running flushes and compactions, and prevents new ones. */
-    void pauseBackgroundWork() {
+    /** Like {@link #use}, for an action without a result. */
+    void run(Consumer<RocksStore> action) {
         use(open -> {
-            open.setBackgroundWorkPaused(true);
-            return null;
+            action.accept(open);
+            return true;
         });
     }
 
-    void continueBackgroundWork() {
-        use(open -> {
-            open.setBackgroundWorkPaused(false);
-            return null;
-        });
+    /** Returns the latest committed value of a metadata key, or null if it is absent. */
+    byte @Nullable [] get(StateKey key) {
+        return this.<byte @Nullable []>use(open -> open.get(ColumnFamily.RAFT_STATE, key.encode()));
     }
 
     private RocksStore openWritable() {

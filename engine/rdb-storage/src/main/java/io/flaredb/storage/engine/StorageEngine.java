@@ -3,9 +3,7 @@ package io.flaredb.storage.engine;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.CountPage;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
@@ -19,7 +17,6 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.StorageStats;
 import io.flaredb.storage.WriteFailedException;
-import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasRecord;
@@ -37,6 +34,7 @@ import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.RaftLogStore;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import io.flaredb.storage.rocks.NativeLibrary;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
@@ -45,6 +43,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
@@ -65,7 +64,7 @@ import org.rocksdb.WriteBatch;
  * DataCorruptionException} on a checksum mismatch, and {@link ReadFailedException} if the disk
  * cannot be read.
  */
-public final class StorageEngine implements KvView, AutoCloseable {
+public final class StorageEngine extends AbstractKvView implements AutoCloseable {
     private final DataDirectory directory;
     private final RocksHandle rocks;
     private final RaftLogStore log;
@@ -121,11 +120,11 @@ public final class StorageEngine implements KvView, AutoCloseable {
             // A compaction of the data must not take the space that the log needs to open.
             boolean pause = !space.isAmple();
             if (pause) {
-                rocks.pauseBackgroundWork();
+                rocks.run(store -> store.setBackgroundWorkPaused(true));
             }
             log = RaftLogOpener.open(directory, options, rocks, expected);
             if (pause) {
-                rocks.continueBackgroundWork();
+                rocks.run(store -> store.setBackgroundWorkPaused(false));
             }
             StorageEngine engine = new StorageEngine(directory, options, rocks, log);
             engine.loadState();
@@ -240,10 +239,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
         } catch (DataCorruptionException e) {
             guard.failed(DiskWriteException.of(e)); // stops appends to the replaced directory
             log.abandon();
-            rocks.use(database -> {
-                database.abandon();
-                return null;
-            });
+            rocks.run(RocksStore::abandon);
             throw e;
         }
     }
@@ -346,53 +342,19 @@ public final class StorageEngine implements KvView, AutoCloseable {
         return toRegionTime().value(key, reader.getVersionedFromMemory(key));
     }
 
-    /**
-     * Reads raw keys at a single point in time.
-     *
-     * @param maxBytes the maximum size of the returned keys and values. The first entry found is
-     *     returned even if it is larger
-     */
-    @Override
-    public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
-        return reader.getAll(keys, maxBytes);
-    }
-
-    /** Reads CAS keys like {@link #getAll}. A version counts as 8 bytes. */
-    @Override
-    public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
-        return toRegionTime().page(reader.getAllVersioned(keys, maxBytes));
-    }
-
-    /**
-     * Reads one page of raw entries at a single point in time. A keys-only page also ends after it
-     * has skipped 64 MiB of values, which bounds the work of one call.
-     */
-    @Override
-    public ScanPage<RawEntry> scan(RangeScan scan) {
-        return reader.scan(scan);
-    }
-
     /** Reads one page of raw entries in ascending order, with values; see {@link RangeScan}. */
     public ScanPage<RawEntry> scan(KeyRange range, int limit, long maxBytes) {
         return scan(new RangeScan(range, limit, maxBytes));
-    }
-
-    /** Reads one page of CAS entries like {@link #scan(RangeScan)}. */
-    @Override
-    public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return toRegionTime().page(reader.scanVersioned(scan));
     }
 
     /**
      * Reads one page of a region's CAS entries, and its applied index at the same point in time.
      */
     public AppliedPage scanVersioned(RegionId region, RangeScan scan) {
-        return reader.scanVersioned(region, scan);
-    }
-
-    /** Reads one page of CAS entries in ascending order, with values; see {@link RangeScan}. */
-    public ScanPage<CasEntry> scanVersioned(KeyRange range, int limit, long maxBytes) {
-        return scanVersioned(new RangeScan(range, limit, maxBytes));
+        return atSnapshot(snapshot ->
+                new AppliedPage(
+                        KvReader.scan(snapshot, ColumnFamily.CAS, scan, KvReader::casEntry),
+                        RegionMetadata.readAppliedIndex(snapshot, region)));
     }
 
     /**
@@ -400,7 +362,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
      * #scan(RangeScan)}. It reads no values.
      */
     public ScanPage<ExpiryEntry> scanExpiries(KeyRange range, int limit, long maxBytes) {
-        return reader.scan(
+        return scan(
                 ColumnFamily.EXPIRY,
                 new RangeScan(range, limit, maxBytes),
                 (key, stored) ->
@@ -412,13 +374,14 @@ public final class StorageEngine implements KvView, AutoCloseable {
         return toRegionTime().header(key, reader.header(key));
     }
 
-    private DeadlineConverter toRegionTime() {
-        return DeadlineConverter.toRegionTime(state.deadlineOffsets());
+    @Override
+    <T extends @Nullable Object> T atSnapshot(Function<EntrySnapshot, T> query) {
+        return reader.<T>atSnapshot(query);
     }
 
     @Override
-    public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
-        return reader.scanExtensions(scan);
+    DeadlineConverter toRegionTime() {
+        return DeadlineConverter.toRegionTime(state.deadlineOffsets());
     }
 
     /** Returns the reader for the entries of extensions. */
@@ -434,27 +397,10 @@ public final class StorageEngine implements KvView, AutoCloseable {
 
     /** Reads one page of leases, keyed by their IDs, like {@link #scan(RangeScan)}. */
     public ScanPage<RawEntry> scanLeases(KeyRange range, int limit, long maxBytes) {
-        return reader.scan(
+        return scan(
                 ColumnFamily.LEASES,
                 new RangeScan(range, limit, maxBytes),
                 (id, stored) -> new RawEntry(id, toRegionTime().lease(id, Bytes.wrap(stored))));
-    }
-
-    /**
-     * Counts raw keys from the start of a range, at a single point in time. Counting stops after
-     * {@code limit} keys or 64 MiB of values, which bounds the work of one call.
-     *
-     * @param limit at least 1
-     */
-    @Override
-    public CountPage count(KeyRange range, int limit) {
-        return reader.count(ColumnFamily.RAW, range, limit);
-    }
-
-    /** Counts CAS keys like {@link #count}. */
-    @Override
-    public CountPage countVersioned(KeyRange range, int limit) {
-        return reader.count(ColumnFamily.CAS, range, limit);
     }
 
     /**
@@ -603,10 +549,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
     }
 
     private void loadState() {
-        rocks.<@Nullable Void>use(database -> {
-            state.load(database);
-            return null;
-        });
+        rocks.run(state::load);
     }
 
     private static void checkUserRegion(RegionId id) {

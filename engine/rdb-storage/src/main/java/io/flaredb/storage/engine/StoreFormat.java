@@ -43,8 +43,7 @@ final class StoreFormat {
         if (version != VERSION) {
             throw new DataDirectoryUnusableException(
                     "data directory %s has format %s, but this version of FlareDB supports only format %s; use the version that created it, or a new data directory"
-                            .formatted(directory, Integer.toUnsignedString(version), VERSION),
-                    null);
+                            .formatted(directory, Integer.toUnsignedString(version), VERSION));
         }
         return true;
     }
@@ -58,16 +57,14 @@ final class StoreFormat {
         if (!missing.isEmpty()) {
             throw new DataCorruptionException(
                     "data directory %s has lost the column family %s"
-                            .formatted(directory, missing.iterator().next().familyName()),
-                    null);
+                            .formatted(directory, missing.iterator().next().familyName()));
         }
     }
 
     private static void create(Path directory, RocksStore store) {
         if (!store.isEmpty()) {
             throw new DataDirectoryUnusableException(
-                    "data directory " + directory + " contains data that FlareDB did not write",
-                    null);
+                    "data directory " + directory + " contains data that FlareDB did not write");
         }
         try (WriteBatch batch = new WriteBatch()) {
             store.createFamilies(List.copyOf(store.missingFamilies()));

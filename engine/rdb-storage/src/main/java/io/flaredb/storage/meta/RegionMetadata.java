@@ -5,9 +5,10 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.meta.StateKey.Kind;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
-import io.flaredb.storage.rocks.MergedSnapshot;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.ByteBuffer;
@@ -35,10 +36,10 @@ public record RegionMetadata(
                 ReadOptions options = new ReadOptions()) {
             while (cursor.next()) {
                 StateKey key = StateKey.decode(cursor.key());
-                if (key.kind() == StateKey.Kind.TOMBSTONE) {
+                if (key.kind() == Kind.TOMBSTONE) {
                     continue;
                 }
-                if (key.kind() == StateKey.Kind.DESCRIPTOR) {
+                if (key.kind() == Kind.DESCRIPTOR) {
                     descriptors.put(key.region(), cursor.value());
                 }
                 applyStates.computeIfAbsent(key.region(), id -> readApplyState(store, options, id));
@@ -56,24 +57,24 @@ public record RegionMetadata(
             variables.put(variable, readU64(store, options, new StateKey(region, variable.kind())));
         }
         return new ApplyState(
-                readU64(store, options, new StateKey(region, StateKey.Kind.APPLIED_INDEX)),
-                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_FLOOR)),
-                readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)),
-                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)),
+                readU64(store, options, new StateKey(region, Kind.APPLIED_INDEX)),
+                readU64(store, options, new StateKey(region, Kind.VERSION_FLOOR)),
+                readU64(store, options, new StateKey(region, Kind.HIGHEST_VERSION)),
+                readU64(store, options, new StateKey(region, Kind.VERSION_BASE)),
                 new RegionVariables(variables),
                 readBounds(store, options, region),
                 readDeadlineOffsets(store, options, region));
     }
 
     /** Reads a region's applied index, which is 0 if it has applied nothing. */
-    public static long readAppliedIndex(MergedSnapshot snapshot, RegionId region) {
-        StateKey key = new StateKey(region, StateKey.Kind.APPLIED_INDEX);
+    public static long readAppliedIndex(EntrySnapshot snapshot, RegionId region) {
+        StateKey key = new StateKey(region, Kind.APPLIED_INDEX);
         byte[] stored = snapshot.get(ColumnFamily.RAFT_STATE, Bytes.wrap(key.encode()));
         return stored == null ? 0 : StateValue.toU64(key, stored);
     }
 
     private static RegionBounds readBounds(RocksStore store, ReadOptions options, RegionId region) {
-        byte[] key = new StateKey(region, StateKey.Kind.BOUNDS).encode();
+        byte[] key = new StateKey(region, Kind.BOUNDS).encode();
         byte[] stored = store.get(ColumnFamily.RAFT_STATE, options, key);
         try {
             return stored == null
@@ -86,7 +87,7 @@ public record RegionMetadata(
 
     private static DeadlineOffsets readDeadlineOffsets(
             RocksStore store, ReadOptions options, RegionId region) {
-        byte[] key = new StateKey(region, StateKey.Kind.DEADLINE_OFFSETS).encode();
+        byte[] key = new StateKey(region, Kind.DEADLINE_OFFSETS).encode();
         byte[] stored = store.get(ColumnFamily.RAFT_STATE, options, key);
         try {
             return stored == null
@@ -106,49 +107,41 @@ public record RegionMetadata(
     /** Adds the mutations that change a region's stored apply state from one value to another. */
     public static void addChanges(
             WriteSet writes, RegionId region, ApplyState from, ApplyState to) {
-        if (to.appliedIndex() != from.appliedIndex()) {
-            writes.add(putU64(region, StateKey.Kind.APPLIED_INDEX, to.appliedIndex()));
-        }
-        if (to.versionFloor() != from.versionFloor()) {
-            writes.add(putU64(region, StateKey.Kind.VERSION_FLOOR, to.versionFloor()));
-        }
-        if (to.highestVersion() != from.highestVersion()) {
-            writes.add(putU64(region, StateKey.Kind.HIGHEST_VERSION, to.highestVersion()));
-        }
-        if (to.versionBase() != from.versionBase()) {
-            writes.add(putU64(region, StateKey.Kind.VERSION_BASE, to.versionBase()));
-        }
+        addChange(writes, region, Kind.APPLIED_INDEX, from.appliedIndex(), to.appliedIndex());
+        addChange(writes, region, Kind.VERSION_FLOOR, from.versionFloor(), to.versionFloor());
+        addChange(writes, region, Kind.HIGHEST_VERSION, from.highestVersion(), to.highestVersion());
+        addChange(writes, region, Kind.VERSION_BASE, from.versionBase(), to.versionBase());
         if (!to.bounds().equals(from.bounds())) {
-            Bytes key = Bytes.wrap(new StateKey(region, StateKey.Kind.BOUNDS).encode());
-            writes.add(new Mutation(ColumnFamily.RAFT_STATE, key, to.bounds().encode()));
+            writes.add(put(region, Kind.BOUNDS, to.bounds().encode()));
         }
         if (!to.deadlineOffsets().equals(from.deadlineOffsets())) {
-            Bytes key = Bytes.wrap(new StateKey(region, StateKey.Kind.DEADLINE_OFFSETS).encode());
-            writes.add(new Mutation(ColumnFamily.RAFT_STATE, key, to.deadlineOffsets().encode()));
+            writes.add(put(region, Kind.DEADLINE_OFFSETS, to.deadlineOffsets().encode()));
         }
         if (!to.variables().equals(from.variables())) {
             for (RegionVariable variable : RegionVariable.values()) {
                 long value = to.variables().get(variable);
-                if (value != from.variables().get(variable)) {
-                    writes.add(putU64(region, variable.kind(), value));
-                }
+                addChange(writes, region, variable.kind(), from.variables().get(variable), value);
             }
         }
     }
 
-    private static Mutation putU64(RegionId region, StateKey.Kind kind, long value) {
-        return new Mutation(
-                ColumnFamily.RAFT_STATE,
-                Bytes.wrap(new StateKey(region, kind).encode()),
-                StateValue.ofU64(value));
+    private static void addChange(WriteSet writes, RegionId region, Kind kind, long from, long to) {
+        if (to != from) {
+            writes.add(put(region, kind, StateValue.ofU64(to)));
+        }
+    }
+
+    private static Mutation put(RegionId region, Kind kind, byte[] value) {
+        Bytes key = Bytes.wrap(new StateKey(region, kind).encode());
+        return new Mutation(ColumnFamily.RAFT_STATE, key, value);
     }
 
     /** Adds the deletion of all metadata of a region, except its tombstone, to {@code batch}. */
     public static void delete(RocksStore store, WriteBatch batch, RegionId region)
             throws RocksDBException {
         ColumnFamilyHandle family = store.handle(ColumnFamily.RAFT_STATE);
-        for (StateKey.Kind kind : StateKey.Kind.values()) {
-            if (kind != StateKey.Kind.TOMBSTONE) {
+        for (StateKey.Kind kind : Kind.values()) {
+            if (kind != Kind.TOMBSTONE) {
                 batch.delete(family, new StateKey(region, kind).encode());
             }
         }

@@ -116,6 +116,6 @@ public record StateKey(RegionId region, Kind kind) {
             }
         }
         throw new DataCorruptionException(
-                "column family raft_state has a key of unknown kind: " + Bytes.wrap(stored), null);
+                "column family raft_state has a key of unknown kind: " + Bytes.wrap(stored));
     }
 }

@@ -61,15 +61,14 @@ public final class StateValue {
                 return role;
             }
         }
-        throw new DataCorruptionException("the stored identity has the unknown role " + code, null);
+        throw new DataCorruptionException("the stored identity has the unknown role " + code);
     }
 
     private static void checkSize(StateKey key, byte[] stored, int sizeBytes) {
         if (stored.length != sizeBytes) {
             throw new DataCorruptionException(
                     "%s of region %s is stored in %d bytes instead of %d"
-                            .formatted(key.kind(), key.region(), stored.length, sizeBytes),
-                    null);
+                            .formatted(key.kind(), key.region(), stored.length, sizeBytes));
         }
     }
 }

@@ -34,8 +34,7 @@ public record HardState(long term, String vote) {
             throw new DataCorruptionException(
                     "a stored Raft term is corrupt: it has "
                             + in.remaining()
-                            + " bytes instead of 8",
-                    null);
+                            + " bytes instead of 8");
         }
         return in.hasRemaining()
                 ? new HardState(in.getLong(), StandardCharsets.UTF_8.decode(in).toString())

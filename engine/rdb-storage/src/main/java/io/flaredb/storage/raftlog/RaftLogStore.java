@@ -186,16 +186,14 @@ public final class RaftLogStore implements AutoCloseable {
         if (!Files.isDirectory(path) || !RocksDirectory.hasDatabase(path)) {
             throw new DataCorruptionException(
                     "data directory %s is corrupt: the Raft log in %s/ is missing"
-                            .formatted(dataDirectory, DIRECTORY),
-                    null);
+                            .formatted(dataDirectory, DIRECTORY));
         }
         RocksDirectory.verifyWals(path);
         List<String> present = RocksDirectory.columnFamilies(path, FAMILIES);
         for (String family : FAMILIES) {
             if (!present.contains(family)) {
                 throw new DataCorruptionException(
-                        "%s is corrupt: the column family %s is missing".formatted(path, family),
-                        null);
+                        "%s is corrupt: the column family %s is missing".formatted(path, family));
             }
         }
     }

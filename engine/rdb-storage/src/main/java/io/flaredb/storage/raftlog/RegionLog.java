@@ -266,8 +266,7 @@ final class RegionLog {
     private DataCorruptionException corrupt(String field) {
         return new DataCorruptionException(
                 "%s is corrupt: the log of region %s has an invalid %s"
-                        .formatted(store.path(), region, field),
-                null);
+                        .formatted(store.path(), region, field));
     }
 
     private static byte[] encode(List<Long> indexes) {
@@ -293,8 +292,7 @@ final class RegionLog {
     private DataCorruptionException invalidLength(byte[] stored) {
         return new DataCorruptionException(
                 "%s is corrupt: a raft_state value of region %s has the invalid length %d"
-                        .formatted(store.path(), region, stored.length),
-                null);
+                        .formatted(store.path(), region, stored.length));
     }
 
     private static long maxUnsigned(long a, long b) {

@@ -10,7 +10,6 @@ import org.rocksdb.CompressionType;
 import org.rocksdb.DBOptions;
 import org.rocksdb.Env;
 import org.rocksdb.Priority;
-import org.rocksdb.WALRecoveryMode;
 
 /**
  * RocksDB options for the Raft log, whose entries are written in order, rarely read and soon
@@ -58,19 +57,7 @@ final class RocksLogOptions implements AutoCloseable {
     }
 
     private static DBOptions databaseOptions(long memtableBytes) {
-        Properties withoutSetter = new Properties();
-        // Detects a missing or truncated WAL file that is followed by a newer one.
-        withoutSetter.setProperty("track_and_verify_wals_in_manifest", "true");
-        int maxOpenFiles = OpenFileLimits.ofThisProcess().raftLog();
-        return DBOptions.getDBOptionsFromProps(withoutSetter)
-                .setMaxOpenFiles(maxOpenFiles)
-                .setTableCacheNumshardbits(OpenFileLimits.tableCacheShardBits(maxOpenFiles))
-                .setParanoidChecks(true)
-                // Tolerate only a torn last record. The default mode (point in time) silently
-                // drops all records after a corrupt one, including acknowledged entries.
-                .setWalRecoveryMode(WALRecoveryMode.TolerateCorruptedTailRecords)
-                // Recycling would make fsync cheaper, but RocksDB does not support it in that mode.
-                .setRecycleLogFileNum(0)
+        return RocksOptionsFactory.commonOptions(OpenFileLimits.ofThisProcess().raftLog())
                 // Flush raft_state together with raft_log, so that it does not pin old WAL files.
                 .setAtomicFlush(true)
                 .setMaxTotalWalSize((MEMTABLES + 1) * memtableBytes)
@@ -78,12 +65,7 @@ final class RocksLogOptions implements AutoCloseable {
                 .setAllowConcurrentMemtableWrite(false)
                 .setAvoidUnnecessaryBlockingIO(true)
                 .setMaxBackgroundJobs(2)
-                // Write SST files back incrementally, so that they do not delay a WAL fsync.
-                .setBytesPerSync(MIB)
-                .setManifestPreallocationSize(64 * KIB)
-                .setMaxLogFileSize(MIB)
-                .setKeepLogFileNum(2)
-                .setStatsDumpPeriodSec(0);
+                .setManifestPreallocationSize(64 * KIB);
     }
 
     private static ColumnFamilyOptions familyOptions(long memtableBytes) {

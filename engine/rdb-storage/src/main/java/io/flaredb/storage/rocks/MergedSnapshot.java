@@ -14,7 +14,7 @@ import org.rocksdb.Snapshot;
  * Reads the write buffer and RocksDB at one point in time, without draining the buffer. It keeps
  * the buffer's memory alive, so it must not outlive one read. Confined to one thread.
  */
-public final class MergedSnapshot implements AutoCloseable {
+public final class MergedSnapshot implements EntrySnapshot, AutoCloseable {
     private final RocksStore store;
     private final WriteBuffer buffer;
     private final BufferSnapshot buffered;
@@ -44,13 +44,13 @@ public final class MergedSnapshot implements AutoCloseable {
         return snapshot;
     }
 
-    /** Returns the key's value, or null if the key is absent. */
+    @Override
     public byte @Nullable [] get(ColumnFamily family, Bytes key) {
         Mutation last = buffered.find(family, key);
         return last == null ? store.get(family, options, key.unsafeArray()) : last.stored();
     }
 
-    /** Opens a cursor, which must be closed before this snapshot. */
+    @Override
     public EntryCursor cursor(ColumnFamily family, KeyRange range, boolean reverse) {
         return new MergingCursor(
                 buffered.cursor(family, range, reverse),

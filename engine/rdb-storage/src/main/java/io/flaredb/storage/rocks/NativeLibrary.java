@@ -135,8 +135,7 @@ public final class NativeLibrary {
                     ("data directory %s cannot be opened: the class path has RocksDB %s, but FlareDB requires %d or newer;"
                                     + " another dependency, such as Kafka Streams, has probably selected it."
                                     + " Set the version of org.rocksdb:rocksdbjni in your build, or connect to a server instead")
-                            .formatted(dataDir, found, MIN_MAJOR_VERSION),
-                    null);
+                            .formatted(dataDir, found, MIN_MAJOR_VERSION));
         }
     }
 }

@@ -49,8 +49,7 @@ public final class RocksDirectory {
         if (!files.isEmpty()) {
             throw new DataCorruptionException(
                     "data directory %s is corrupt: it contains %s but no %s file"
-                            .formatted(directory, files.getFirst().getFileName(), CURRENT),
-                    null);
+                            .formatted(directory, files.getFirst().getFileName(), CURRENT));
         }
         return false;
     }
@@ -105,14 +104,12 @@ public final class RocksDirectory {
         for (String name : names) {
             if (!known.contains(name)) {
                 throw new DataDirectoryUnusableException(
-                        "data directory " + directory + " has the unknown column family " + name,
-                        null);
+                        "data directory " + directory + " has the unknown column family " + name);
             }
         }
         if (!names.contains("default")) { // RocksDB reports an error as an empty list
             throw new DataCorruptionException(
-                    "data directory " + directory + " is corrupt: its MANIFEST cannot be read",
-                    null);
+                    "data directory " + directory + " is corrupt: its MANIFEST cannot be read");
         }
         return names;
     }

@@ -138,36 +138,45 @@ public final class RocksOptionsFactory implements AutoCloseable {
         return family;
     }
 
-    private static DBOptions databaseOptions(StorageOptions options) {
+    /**
+     * Returns the options that the data and the Raft log share, among them those that detect
+     * corruption.
+     */
+    public static DBOptions commonOptions(int maxOpenFiles) {
         Properties withoutSetter = new Properties();
         // Fail to open if a WAL file other than the newest is missing or truncated.
         withoutSetter.setProperty("track_and_verify_wals_in_manifest", "true");
-        int maxOpenFiles = OpenFileLimits.ofThisProcess().data();
+
         return DBOptions.getDBOptionsFromProps(withoutSetter)
                 .setMaxOpenFiles(maxOpenFiles)
                 .setTableCacheNumshardbits(OpenFileLimits.tableCacheShardBits(maxOpenFiles))
-                .setCreateIfMissing(true)
                 .setParanoidChecks(true)
-                // Replicated data is written without the WAL. After a crash, the applied index
-                // matches the data only if all column families are flushed atomically.
-                .setAtomicFlush(true)
-                .setAllowConcurrentMemtableWrite(PROCESSORS > MAX_CORES_FOR_SERIAL_INSERTS)
                 // Tolerate only a torn last record, which a power loss can leave and which was
                 // never acknowledged. The default, point-in-time recovery, silently drops
                 // everything after a corrupt byte.
                 .setWalRecoveryMode(WALRecoveryMode.TolerateCorruptedTailRecords)
                 // A recycled WAL file ends with stale records, which hide its real end.
                 .setRecycleLogFileNum(0)
+                // Write SST files back incrementally, so that they do not delay a WAL fsync.
+                .setBytesPerSync(MIB)
+                .setMaxLogFileSize(MIB)
+                .setKeepLogFileNum(2)
+                .setStatsDumpPeriodSec(0);
+    }
+
+    private static DBOptions databaseOptions(StorageOptions options) {
+        return commonOptions(OpenFileLimits.ofThisProcess().data())
+                .setCreateIfMissing(true)
+                // Replicated data is written without the WAL. After a crash, the applied index
+                // matches the data only if all column families are flushed atomically.
+                .setAtomicFlush(true)
+                .setAllowConcurrentMemtableWrite(PROCESSORS > MAX_CORES_FOR_SERIAL_INSERTS)
                 // The WAL holds only metadata. Preallocating it would take a memtable's worth
                 // of the disk reserve after a restart.
                 .setAllowFAllocate(false)
                 .setMaxTotalWalSize(4 * options.writeBufferBytes())
                 .setMaxBackgroundJobs(BACKGROUND_JOBS)
-                .setMaxSubcompactions(MAX_SUBCOMPACTIONS)
-                .setBytesPerSync(MIB)
-                .setMaxLogFileSize(MIB)
-                .setKeepLogFileNum(2)
-                .setStatsDumpPeriodSec(0);
+                .setMaxSubcompactions(MAX_SUBCOMPACTIONS);
     }
 
     private ColumnFamilyOptions familyOptions(StorageOptions options) {

@@ -1,5 +1,8 @@
 package io.flaredb.storage.rocks;
 
+import static org.rocksdb.SizeApproximationFlag.INCLUDE_FILES;
+import static org.rocksdb.SizeApproximationFlag.INCLUDE_MEMTABLES;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
@@ -496,23 +499,28 @@ public final class RocksStore implements AutoCloseable {
         return new Options(rocksOptions.database(), rocksOptions.family());
     }
 
-    /** Does not count the write buffer. */
-    public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
-        return rocks.getApproximateSizes(
-                handle(family),
-                ranges,
-                SizeApproximationFlag.INCLUDE_FILES,
-                SizeApproximationFlag.INCLUDE_MEMTABLES);
+    /**
+     * Returns the approximate size of a range in the SST files and memtables, without the write
+     * buffer.
+     */
+    public long approximateBytes(ColumnFamily family, KeyRange range) {
+        return approximate(family, range, INCLUDE_FILES, INCLUDE_MEMTABLES);
     }
 
     /** Returns the approximate size of a range in the SST files alone. */
     public long approximateFileBytes(ColumnFamily family, KeyRange range) {
+        return approximate(family, range, INCLUDE_FILES);
+    }
+
+    private long approximate(
+            ColumnFamily family, KeyRange range, SizeApproximationFlag... sources) {
+        if (range.isEmpty()) {
+            return 0;
+        }
         try (Slice start = new Slice(range.startInclusive().unsafeArray());
                 Slice end = new Slice(KeyRangeSet.endOf(range).unsafeArray())) {
             return rocks.getApproximateSizes(
-                            handle(family),
-                            List.of(new Range(start, end)),
-                            SizeApproximationFlag.INCLUDE_FILES)[0];
+                            handle(family), List.of(new Range(start, end)), sources)[0];
         }
     }
 
@@ -558,11 +566,8 @@ public final class RocksStore implements AutoCloseable {
     private long maxLevel0Files() throws RocksDBException {
         long max = 0;
         for (ColumnFamilyHandle handle : handles.values()) {
-            max =
-                    Math.max(
-                            max,
-                            Long.parseLong(
-                                    rocks.getProperty(handle, "rocksdb.num-files-at-level0")));
+            String files = rocks.getProperty(handle, "rocksdb.num-files-at-level0");
+            max = Math.max(max, Long.parseLong(files));
         }
         return max;
     }

@@ -28,7 +28,7 @@ import java.util.zip.CRC32C;
  * fragment: [masked CRC32C of type and payload u32 LE][length u16 LE][type u8][payload]
  * </pre>
  */
-final class WalVerifier {
+record WalVerifier(Path log) {
     private static final int BLOCK_BYTES = 32 * 1024;
     private static final int TYPE_OFFSET = 6;
     private static final int HEADER_BYTES = 7;
@@ -39,12 +39,6 @@ final class WalVerifier {
 
     /** The types on which RocksDB loops indefinitely (facebook/rocksdb issue 13333). */
     private static final Set<Integer> RECYCLED_TYPES = Set.of(5, 6, 7, 8, 11, 131);
-
-    private final Path log;
-
-    private WalVerifier(Path log) {
-        this.log = log;
-    }
 
     /**
      * Verifies one file.
@@ -93,8 +87,7 @@ final class WalVerifier {
     }
 
     private DataCorruptionException corrupt(String field) {
-        return new DataCorruptionException(
-                log + " is corrupt: a record has an invalid " + field, null);
+        return new DataCorruptionException(log + " is corrupt: a record has an invalid " + field);
     }
 
     private static boolean isCompleteAtAnotherLength(ByteBuffer block, int at) {

@@ -8,7 +8,6 @@ import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
@@ -20,10 +19,8 @@ import java.util.concurrent.CancellationException;
 import java.util.function.BooleanSupplier;
 import org.rocksdb.EnvOptions;
 import org.rocksdb.Options;
-import org.rocksdb.Range;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDBException;
-import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 import org.rocksdb.SstFileWriter;
 
@@ -66,13 +63,7 @@ public record SstExporter(
 
     private boolean hasSpaceForHistory(RocksStore store) {
         KeyRange keys = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
-        try (Slice start = new Slice(keys.startInclusive().unsafeArray());
-                Slice end = new Slice(KeyRangeSet.endOf(keys).unsafeArray())) {
-            long[] sizes =
-                    store.approximateSizesBytes(
-                            ColumnFamily.HISTORY, List.of(new Range(start, end)));
-            return space.hasSpaceForHistory(sizes[0]);
-        }
+        return space.hasSpaceForHistory(store.approximateBytes(ColumnFamily.HISTORY, keys));
     }
 
     /** The install state is written before the old data is deleted, and is cleared last. */

@@ -10,11 +10,14 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
-import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.EntrySnapshot;
 import io.flaredb.storage.rocks.MergedSnapshot;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
@@ -27,6 +30,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -46,14 +50,36 @@ final class BufferedScanTest {
     private DataDirectory directory;
     private RocksHandle handle;
     private RocksStore store;
-    private KvReader reader;
+    private KvView reader;
 
     @BeforeEach
     void open() {
         directory = DataDirectory.lock(dir);
         handle = RocksHandle.open(directory, EngineFixture.SMALL);
         store = handle.use(opened -> opened);
-        reader = new KvReader(handle);
+        KvReader stored = new KvReader(handle);
+        reader =
+                new AbstractKvView() {
+                    @Override
+                    <T> T atSnapshot(Function<EntrySnapshot, T> query) {
+                        return stored.atSnapshot(query);
+                    }
+
+                    @Override
+                    DeadlineConverter toRegionTime() {
+                        return DeadlineConverter.toRegionTime(DeadlineOffsets.NONE);
+                    }
+
+                    @Override
+                    public Bytes get(Bytes key) {
+                        return stored.get(key);
+                    }
+
+                    @Override
+                    public CasValue getVersioned(Bytes key) {
+                        return stored.getVersioned(key);
+                    }
+                };
     }
 
     @AfterEach
@@ -66,8 +92,7 @@ final class BufferedScanTest {
     void scansCountsAndBatchGetsDoNotDrain() throws RocksDBException {
         store.writeWithoutWal(setAll(new WriteSet(), 1, new byte[1]));
         assertThat(reader.scan(new RangeScan(KeyRange.ALL, 9, 99)).entries()).hasSize(1);
-        assertThat(reader.count(ColumnFamily.RAW, KeyRange.ALL, 9))
-                .isEqualTo(new CountPage(1, null));
+        assertThat(reader.count(KeyRange.ALL, 9)).isEqualTo(new CountPage(1, null));
         assertThat(reader.getAll(List.of(key(0)), 99))
                 .isEqualTo(new BatchPage<>(List.of(KvReader.rawEntry(key(0), new byte[1])), 1));
         assertThat(store.buffered(ColumnFamily.RAW, key(0))).isNotNull();
@@ -183,15 +208,7 @@ final class BufferedScanTest {
                                                 entry.getKey(),
                                                 scan.keysOnly() ? Bytes.EMPTY : entry.getValue()))
                                 .toList();
-        EntryCursor cursor = snapshot.cursor(ColumnFamily.RAW, scan.range(), scan.reverse());
-        assertThat(
-                        KvReader.scan(
-                                        cursor,
-                                        (unused, unused2) -> null,
-                                        ColumnFamily.RAW,
-                                        scan,
-                                        KvReader::rawEntry)
-                                .entries())
+        assertThat(KvReader.scan(snapshot, ColumnFamily.RAW, scan, KvReader::rawEntry).entries())
                 .as("%s", scan)
                 .isEqualTo(expected);
     }

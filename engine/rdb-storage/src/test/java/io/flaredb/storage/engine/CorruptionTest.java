@@ -169,7 +169,7 @@ final class CorruptionTest {
         RawStore.put(store, ColumnFamily.CAS, key, new byte[7]);
         try (StorageEngine engine = StorageEngine.open(store, EngineFixture.SMALL)) {
             assertCorrupt(() -> engine.getVersioned(key));
-            assertCorrupt(() -> engine.scanVersioned(KeyRange.ALL, 1, 1));
+            assertCorrupt(() -> engine.scanVersioned(new RangeScan(KeyRange.ALL, 1, 1)));
             assertCorrupt(
                     () -> EngineFixture.write(engine, batch -> batch.compareAndSwap(key, 0, key)));
         }

@@ -75,7 +75,9 @@ final class DeleteRangeTest extends EngineFixture {
         assertThat(engine.scan(KeyRange.ALL, 10_000, Long.MAX_VALUE).entries())
                 .extracting(RawEntry::key)
                 .containsExactly(expected);
-        assertThat(engine.scanVersioned(KeyRange.ALL, 10_000, Long.MAX_VALUE).entries())
+        assertThat(
+                        engine.scanVersioned(new RangeScan(KeyRange.ALL, 10_000, Long.MAX_VALUE))
+                                .entries())
                 .extracting(CasEntry::key)
                 .containsExactly(expected);
     }

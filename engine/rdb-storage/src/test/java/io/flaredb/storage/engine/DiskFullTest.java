@@ -12,7 +12,9 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.SmallDisk;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
@@ -129,7 +131,11 @@ final class DiskFullTest {
             assertThatThrownBy(rocks::reopen).isInstanceOf(StorageException.class);
             KvReader reader = new KvReader(rocks);
             assertThat(reader.get(key(0))).isNotNull();
-            assertThat(reader.scan(new RangeScan(KeyRange.ALL, 10, 10_000)).entries()).hasSize(1);
+            RangeScan all = new RangeScan(KeyRange.ALL, 10, 10_000);
+            ScanPage<RawEntry> page =
+                    reader.atSnapshot(snapshot ->
+                            KvReader.scan(snapshot, ColumnFamily.RAW, all, KvReader::rawEntry));
+            assertThat(page.entries()).hasSize(1);
             disk.freeSpace();
             rocks.reopen();
             assertThat(reader.get(key(0))).isNotNull();

@@ -94,7 +94,7 @@ final class ExpiryFormatTest extends EngineFixture {
     @Test
     void scansCountsAndRangeDeletesIgnoreLeases() {
         write(State.LEASE_RECORD::writeTo);
-        assertThat(engine.scanVersioned(KeyRange.ALL, 1, 1).entries()).isEmpty();
+        assertThat(engine.scanVersioned(new RangeScan(KeyRange.ALL, 1, 1)).entries()).isEmpty();
         assertThat(engine.countVersioned(KeyRange.ALL, 1).count()).isZero();
 
         write(batch -> {

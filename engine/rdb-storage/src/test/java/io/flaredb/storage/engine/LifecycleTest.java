@@ -73,7 +73,7 @@ final class LifecycleTest extends EngineFixture {
         assertClosed(() -> engine.getVersioned(KEY));
         assertClosed(() -> engine.getAll(List.of(KEY), 1));
         assertClosed(() -> engine.scan(KeyRange.ALL, 1, 1));
-        assertClosed(() -> engine.scanVersioned(KeyRange.ALL, 1, 1));
+        assertClosed(() -> engine.scanVersioned(new RangeScan(KeyRange.ALL, 1, 1)));
         assertClosed(() -> engine.approximateSizesBytes(List.of(KeyRange.ALL)));
         assertClosed(() -> put("k", "v"));
         assertClosed(() -> swap("k", 0, "v"));

@@ -140,7 +140,8 @@ final class MonotonicReadsTest extends EngineFixture {
                     found[indexOf(record.key())] = record.value();
                 }
             } else {
-                for (CasEntry record : engine.scanVersioned(range(), 2 * KEYS, 1 << 20).entries()) {
+                for (CasEntry record :
+                        engine.scanVersioned(new RangeScan(range(), 2 * KEYS, 1 << 20)).entries()) {
                     found[indexOf(record.key())] = record.value();
                 }
             }

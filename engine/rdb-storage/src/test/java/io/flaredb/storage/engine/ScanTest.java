@@ -95,12 +95,13 @@ final class ScanTest extends EngineFixture {
         swap("b", 0, "b1");
         swap("b", 1, "b2");
         putAll("raw");
-        ScanPage<CasEntry> page = engine.scanVersioned(KeyRange.ALL, 10, NO_BYTE_LIMIT);
+        ScanPage<CasEntry> page =
+                engine.scanVersioned(new RangeScan(KeyRange.ALL, 10, NO_BYTE_LIMIT));
         assertThat(page.entries())
                 .containsExactly(
                         new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("a1")),
                         new CasEntry(Bytes.utf8("b"), 2, Bytes.utf8("b2")));
-        assertThat(engine.scanVersioned(KeyRange.ALL, 1, NO_BYTE_LIMIT).resumeKey())
+        assertThat(engine.scanVersioned(new RangeScan(KeyRange.ALL, 1, NO_BYTE_LIMIT)).resumeKey())
                 .isEqualTo(Bytes.utf8("b"));
         assertThat(keys(KeyRange.ALL)).containsExactly("raw");
     }

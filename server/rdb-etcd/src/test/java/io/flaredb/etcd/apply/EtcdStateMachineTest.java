@@ -16,6 +16,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.backup.BackupRecords;
 import io.flaredb.etcd.backup.EtcdBackupCheck;
@@ -61,6 +62,7 @@ import io.flaredb.kv.apply.KvStateMachine.CommittedEntry;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
@@ -938,7 +940,8 @@ class EtcdStateMachineTest {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, KeyRange.ALL),
-                        (state, unused) -> committed.add(state.appliedIndex()));
+                        (state, unused) -> committed.add(state.appliedIndex()),
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         var deletion = new RaftCommand.Write(commandOf(request().setDeleteRange(delete("k", "l"))));
 
         machine.apply(

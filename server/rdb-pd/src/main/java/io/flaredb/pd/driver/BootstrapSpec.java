@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.execution.SchedulingAdmin;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -32,11 +33,8 @@ public record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
      */
     public BootstrapSpec {
         splitKeys = List.copyOf(splitKeys);
-        if (replicas < 1 || replicas > MAX_REPLICAS) {
-            throw new PlacementDriverException.InvalidRequest(
-                    "replica count is %s; it must be between 1 and %d"
-                            .formatted(Integer.toUnsignedString(replicas), MAX_REPLICAS));
-        }
+        InvalidRequest.checkBetween(
+                "replica count", Integer.toUnsignedLong(replicas), 1, MAX_REPLICAS);
         if (splitKeys.size() > MAX_SPLIT_KEYS) {
             throw new PlacementDriverException.InvalidRequest(
                     "%d split keys were given; the maximum is %d"

@@ -56,7 +56,7 @@ final class ClusterBootstrap {
         waiting.remove(storeId); // The new request supersedes the previous one.
         waiting.forEach((other, requested) -> {
             if (!requested.equals(layout)) {
-                throw new PlacementDriverException.BootstrapMismatch(
+                throw new PlacementDriverException.FailedPrecondition(
                         "store %s requests %s, but waiting store %s requests %s"
                                         .formatted(
                                                 Long.toUnsignedString(storeId),

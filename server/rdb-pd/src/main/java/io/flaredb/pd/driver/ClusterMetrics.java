@@ -1,5 +1,7 @@
 package io.flaredb.pd.driver;
 
+import io.flaredb.pd.heartbeat.RegionStatsCache;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.StoreRecord;

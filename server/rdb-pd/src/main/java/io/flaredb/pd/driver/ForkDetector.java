@@ -1,6 +1,7 @@
 package io.flaredb.pd.driver;
 
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -33,17 +34,9 @@ import java.util.function.Function;
  * <p>A checkpoint contains only committed metadata, so an unforked history never contradicts it.
  * Registrations are ordered by number, because a restored machine may have a wrong clock.
  */
-final class ForkDetector {
+record ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
     private static final String FINDING =
             "its data directory may have acknowledged writes that the cluster has lost, because %s; keep the directory, and follow \"Resolve a forked history\" in docs/how-to/recover.md";
-
-    private final MetadataStore metadata;
-    private final StoreMonitor storeMonitor;
-
-    ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
-        this.metadata = metadata;
-        this.storeMonitor = storeMonitor;
-    }
 
     /**
      * Compares a store's checkpoint with the metadata, and blocks while it commits the result. A

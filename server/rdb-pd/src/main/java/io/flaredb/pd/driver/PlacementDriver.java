@@ -5,10 +5,14 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.activity.ActivityTracker;
 import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.execution.SchedulingAdmin;
 import io.flaredb.pd.execution.StepCoordinator;
+import io.flaredb.pd.heartbeat.HeartbeatTracker;
+import io.flaredb.pd.heartbeat.RegionStatsCache;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -143,7 +147,8 @@ public final class PlacementDriver implements AutoCloseable {
         this.steps =
                 new StepCoordinator(
                         state,
-                        new TermHeartbeats(storeMonitor, regionStats),
+                        storeMonitor,
+                        regionStats,
                         splitPolicy::settings,
                         this::allocatePeerId,
                         journal,
@@ -564,11 +569,7 @@ public final class PlacementDriver implements AutoCloseable {
      * @param limit the maximum number of regions, 1 to {@link #MAX_SCAN_REGIONS}
      */
     public List<RegionRoute> scanRegions(KeyRange range, int limit) {
-        if (limit < 1 || limit > MAX_SCAN_REGIONS) {
-            throw new PlacementDriverException.InvalidRequest(
-                    "limit is %s; it must be between 1 and %d"
-                            .formatted(Integer.toUnsignedString(limit), MAX_SCAN_REGIONS));
-        }
+        InvalidRequest.checkBetween("limit", Integer.toUnsignedLong(limit), 1, MAX_SCAN_REGIONS);
         ClusterState current = state.current();
         return current.regionsIn(range)
                 .limit(limit)
@@ -579,9 +580,9 @@ public final class PlacementDriver implements AutoCloseable {
     /**
      * Removes a permanently stopped store from the registry. Idempotent.
      *
-     * @throws PlacementDriverException.StoreInUse if the store has sent a heartbeat within the last
-     *     10 seconds, holds a replica, or replaces another store; or if any region has no leader
-     *     although one of its stores is up
+     * @throws PlacementDriverException.FailedPrecondition if the store has sent a heartbeat within
+     *     the last 10 seconds, holds a replica, or replaces another store; or if any region has no
+     *     leader although one of its stores is up
      * @throws PlacementDriverException.NotFound if no store ever had this ID
      */
     public void removeStore(long storeId) {

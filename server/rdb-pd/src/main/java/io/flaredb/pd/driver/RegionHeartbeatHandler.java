@@ -1,5 +1,6 @@
 package io.flaredb.pd.driver;
 
+import io.flaredb.pd.heartbeat.RegionStatsCache;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.proto.epoch.RegionEpochs;
@@ -18,12 +19,7 @@ import java.util.List;
  * leader may not yet have applied the descriptor that its predecessor reported, and heartbeats can
  * be delayed. Stale information is ignored. Only {@link RangeChangeAssembler} changes key ranges.
  */
-final class RegionHeartbeatHandler {
-    private final RegionHeartbeatRequest heartbeat;
-
-    RegionHeartbeatHandler(RegionHeartbeatRequest heartbeat) {
-        this.heartbeat = heartbeat;
-    }
+record RegionHeartbeatHandler(RegionHeartbeatRequest heartbeat) {
 
     /**
      * Computes the metadata change for this heartbeat, or throws to reject it.

@@ -2,6 +2,7 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.pd.activity.ActivityTracker;
 import io.flaredb.pd.execution.StepCoordinator;
+import io.flaredb.pd.heartbeat.RegionStatsCache;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;

@@ -40,9 +40,8 @@ final class RequestLimits {
     private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
     private static final int MAX_INCONSISTENCY_BYTES = 512;
-    private static final Pattern DESCRIPTION = Pattern.compile("\\p{Print}{0,400}");
-    private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
-    private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
+
+    private static final Pattern PRINTABLE = Pattern.compile("\\p{Print}*");
 
     private static final int MIN_TRAFFIC_MILLIS = 1_000;
     private static final int MAX_TRAFFIC_REGIONS = 4_096;
@@ -70,10 +69,7 @@ final class RequestLimits {
         checkAtMost("the number of service_urls", stats.getServiceUrlsCount(), MAX_SERVICES);
         checkSize("stats", remainder.build(), MAX_STATS_BYTES + MAX_SERVICES * MAX_SERVICE_BYTES);
         checkSize("stats", remainder.clearServiceUrls().build(), MAX_STATS_BYTES);
-        if (!IMPAIRMENT.matcher(stats.getImpairment()).matches()) {
-            throw new PlacementDriverException.InvalidRequest(
-                    "impairment is invalid; it must have at most 160 printable ASCII characters");
-        }
+        checkPrintable("impairment", stats.getImpairment(), 160);
         checkLogPosition(stats.getLogPosition());
         checkAtMost("used_bytes", stats.getUsedBytes(), MAX_COUNTER);
         // Some network file systems report an unlimited capacity as the largest signed value.
@@ -90,10 +86,7 @@ final class RequestLimits {
                 HeartbeatLimits.MAX_INCONSISTENCIES);
         for (Inconsistency finding : findings) {
             checkSize("inconsistency", finding, MAX_INCONSISTENCY_BYTES);
-            if (!DESCRIPTION.matcher(finding.getDescription()).matches()) {
-                throw new PlacementDriverException.InvalidRequest(
-                        "description is invalid; it must have at most 400 printable ASCII characters");
-            }
+            checkPrintable("description", finding.getDescription(), 400);
         }
     }
 
@@ -111,10 +104,7 @@ final class RequestLimits {
 
     static void check(NodeVersion version) {
         checkSize("version", version, MAX_VERSION_BYTES);
-        if (!SOFTWARE_VERSION.matcher(version.getSoftware()).matches()) {
-            throw new PlacementDriverException.InvalidRequest(
-                    "the software version is invalid; it must have at most 64 printable ASCII characters");
-        }
+        checkPrintable("the software version", version.getSoftware(), 64);
     }
 
     static void checkDescriptor(Region region) {
@@ -169,6 +159,14 @@ final class RequestLimits {
             throw new PlacementDriverException.InvalidRequest(
                     "%s is %d bytes; the maximum is %d"
                             .formatted(field, message.getSerializedSize(), maxBytes));
+        }
+    }
+
+    private static void checkPrintable(String field, String text, int maxLength) {
+        if (text.length() > maxLength || !PRINTABLE.matcher(text).matches()) {
+            throw new PlacementDriverException.InvalidRequest(
+                    "%s is invalid; it must have at most %d printable ASCII characters"
+                            .formatted(field, maxLength));
         }
     }
 }

@@ -8,6 +8,7 @@ import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.AdmittedSplit;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -143,7 +144,7 @@ final class SplitPolicy {
     private void checkCanProtect(ClusterState state, Bytes prefix) {
         checkRange("the prefix", prefix.size(), "bytes", 1, MAX_PREFIX_BYTES);
         if (!state.isBootstrapped()) {
-            throw new PlacementDriverException.NotEnoughStores(
+            throw new PlacementDriverException.FailedPrecondition(
                     "the cluster has no regions yet; start its stores first");
         }
         List<RegionRoute> routes = state.regionsIn(KeyRange.startingWith(prefix)).limit(2).toList();
@@ -232,7 +233,7 @@ final class SplitPolicy {
         if (store != null
                 && stores.withLatestHeartbeat(store).stats().getRegionCount()
                         >= MAX_REPLICAS_PER_STORE) {
-            throw new PlacementDriverException.NotEnoughStores(
+            throw new PlacementDriverException.FailedPrecondition(
                     "store %s has reached the limit of %d replicas; add stores or merge regions"
                             .formatted(Long.toUnsignedString(store.id()), MAX_REPLICAS_PER_STORE));
         }

@@ -2,6 +2,7 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.event.EventJournal;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.Inconsistency;

@@ -94,7 +94,7 @@ record StoreRegistration(RegisterStoreRequest request, UUID uuid, String address
         checkIdentity(known, ourClusterId);
         String tooOld = ClusterVersion.findProblem(request.getVersion(), state.clusterVersion());
         if (tooOld != null) {
-            throw new PlacementDriverException.VersionMismatch("this store " + tooOld);
+            throw new PlacementDriverException.FailedPrecondition("this store " + tooOld);
         }
         if (known == null && state.stores().size() >= RequestLimits.MAX_STORES) {
             throw new PlacementDriverException.InvalidRequest(

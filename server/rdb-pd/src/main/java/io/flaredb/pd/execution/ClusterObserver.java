@@ -1,6 +1,8 @@
 package io.flaredb.pd.execution;
 
 import io.flaredb.bytes.internal.HeartbeatLimits;
+import io.flaredb.pd.heartbeat.RegionStatsCache;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.ClusterView;
@@ -27,7 +29,8 @@ import java.util.stream.Collectors;
 
 /** Combines the metadata and the heartbeats into the input of the schedulers. Thread-safe. */
 final class ClusterObserver {
-    private final HeartbeatView heartbeats;
+    private final StoreMonitor storeMonitor;
+    private final RegionStatsCache regionStats;
     private final StoreStability stability;
     private final MergeTimer mergeTimer;
     private final Supplier<RegionSettings> regionSettings;
@@ -35,14 +38,16 @@ final class ClusterObserver {
     private final long termStartNanos;
 
     ClusterObserver(
-            HeartbeatView heartbeats,
+            StoreMonitor storeMonitor,
+            RegionStatsCache regionStats,
             StoreStability stability,
             MergeTimer mergeTimer,
             Supplier<RegionSettings> regionSettings,
             LongSupplier nanoClock) {
         this.mergeTimer = mergeTimer;
         this.regionSettings = regionSettings;
-        this.heartbeats = heartbeats;
+        this.storeMonitor = storeMonitor;
+        this.regionStats = regionStats;
         this.stability = stability;
         this.nanoClock = nanoClock;
         this.termStartNanos = nanoClock.getAsLong();
@@ -64,7 +69,7 @@ final class ClusterObserver {
                 stores(state),
                 regions(state),
                 state.steps().values().stream()
-                        .filter(step -> isWarmingUp || heartbeats.hasLeader(step.getRegionId()))
+                        .filter(step -> isWarmingUp || regionStats.hasLeader(step.getRegionId()))
                         .filter(StepMapper::isKnown)
                         .map(StepMapper::fromProto)
                         .toList(),
@@ -89,7 +94,8 @@ final class ClusterObserver {
                                 store.writable(),
                                 store.decommissioning(),
                                 store.successor(),
-                                store.flapping()))
+                                store.flapping(),
+                                store.disk()))
                 .toList();
     }
 
@@ -101,13 +107,13 @@ final class ClusterObserver {
     StoreView store(ClusterState state, long id) {
         StoreRecord store = state.stores().get(id);
         if (store == null) {
-            return new StoreView(id, Liveness.DOWN, "", false, false, 0, false);
+            return StoreView.unregistered(id);
         }
-        StoreStats stats = heartbeats.statsOf(store);
+        StoreStats stats = storeMonitor.withLatestHeartbeat(store).stats();
         StoreRecord successor = state.successorOf(id);
         return new StoreView(
                 id,
-                switch (heartbeats.stateOf(id)) {
+                switch (storeMonitor.stateOf(id)) {
                     case STORE_STATE_UP -> Liveness.UP;
                     case STORE_STATE_DOWN -> Liveness.DOWN;
                     case STORE_STATE_DISCONNECTED, STORE_STATE_UNSPECIFIED, UNRECOGNIZED ->
@@ -178,7 +184,7 @@ final class ClusterObserver {
 
     private RegionView region(RegionRoute route, boolean mayJoinLeft, Set<Long> disputed) {
         long id = route.getRegion().getId();
-        Set<Long> unresponsivePeers = heartbeats.unresponsivePeerIds(id);
+        Set<Long> unresponsivePeers = regionStats.unresponsivePeerIds(id);
         List<Long> stores = new ArrayList<>();
         Set<Long> unresponsive = new HashSet<>();
         for (Peer peer : route.getRegion().getPeersList()) {
@@ -190,11 +196,11 @@ final class ClusterObserver {
         return new RegionView(
                 id,
                 stores,
-                heartbeats.hasLeader(id) && !disputed.contains(id)
+                regionStats.hasLeader(id) && !disputed.contains(id)
                         ? route.getLeader().getStoreId()
                         : 0,
                 unresponsive,
-                heartbeats.loadOf(route.getRegion()),
+                regionStats.loadOf(route.getRegion()),
                 mayJoinLeft);
     }
 }

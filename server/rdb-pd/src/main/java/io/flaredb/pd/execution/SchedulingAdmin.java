@@ -2,6 +2,7 @@ package io.flaredb.pd.execution;
 
 import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -21,13 +22,13 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Function;
-import java.util.stream.Collectors;
 
 /**
  * Serves the requests that control the schedulers: cluster settings, pausing and decommissioning.
  * Queries do not block. Changes are idempotent and block until they are committed. Thread-safe.
  */
-public final class SchedulingAdmin {
+public record SchedulingAdmin(
+        MetadataStore metadata, StepCoordinator coordinator, Duration maxStoreDownTime) {
     /** The highest configurable number of replicas per region. */
     public static final int MAX_REPLICAS = ClusterLimits.MAX_REPLICAS;
 
@@ -35,17 +36,6 @@ public final class SchedulingAdmin {
     private static final int MAX_LISTED_STEPS = 256;
 
     private static final int MAX_PRINTED_NAME_LENGTH = 64;
-
-    private final MetadataStore metadata;
-    private final StepCoordinator coordinator;
-    private final Duration maxStoreDownTime;
-
-    public SchedulingAdmin(
-            MetadataStore metadata, StepCoordinator coordinator, Duration maxStoreDownTime) {
-        this.metadata = metadata;
-        this.coordinator = coordinator;
-        this.maxStoreDownTime = maxStoreDownTime;
-    }
 
     public GetConfigResponse config() {
         return GetConfigResponse.newBuilder()
@@ -61,13 +51,9 @@ public final class SchedulingAdmin {
         ClusterState state = metadata.current();
         ListSchedulersResponse.Builder response = ListSchedulersResponse.newBuilder();
         for (SchedulerKind kind : SchedulerKind.values()) {
+            boolean isPaused = state.config().getPausedSchedulersList().contains(kind.label());
             SchedulerStatus.Builder scheduler =
-                    response.addSchedulersBuilder()
-                            .setName(kind.label())
-                            .setPaused(
-                                    state.config()
-                                            .getPausedSchedulersList()
-                                            .contains(kind.label()));
+                    response.addSchedulersBuilder().setName(kind.label()).setPaused(isPaused);
             state.steps().values().stream()
                     .filter(step -> step.getScheduler().equals(kind.label()))
                     .limit(MAX_LISTED_STEPS)
@@ -86,17 +72,13 @@ public final class SchedulingAdmin {
      */
     public void setPaused(String name, boolean paused) {
         if (SchedulerKind.ofLabel(name).isEmpty()) {
-            throw new PlacementDriverException.InvalidRequest(
+            String printed = name.substring(0, Math.min(name.length(), MAX_PRINTED_NAME_LENGTH));
+            List<String> known =
+                    Arrays.stream(SchedulerKind.values()).map(SchedulerKind::label).toList();
+            throw new InvalidRequest(
                     "scheduler \"%s\" does not exist; the schedulers are %s"
                             .formatted(
-                                    name.substring(
-                                                    0,
-                                                    Math.min(
-                                                            name.length(), MAX_PRINTED_NAME_LENGTH))
-                                            .replaceAll("[^ -~]", "?"),
-                                    Arrays.stream(SchedulerKind.values())
-                                            .map(SchedulerKind::label)
-                                            .collect(Collectors.joining(", "))));
+                                    printed.replaceAll("[^ -~]", "?"), String.join(", ", known)));
         }
         changeConfig(state -> {
             Set<String> names = new TreeSet<>(state.config().getPausedSchedulersList());
@@ -113,24 +95,20 @@ public final class SchedulingAdmin {
      * Sets the number of replicas per region. The repair scheduler then adds or removes replicas.
      *
      * @throws PlacementDriverException.InvalidRequest if the number is out of range
-     * @throws PlacementDriverException.NotEnoughStores if the number rises above that of the usable
-     *     stores, or if the cluster has no regions yet
+     * @throws PlacementDriverException.FailedPrecondition if the number rises above that of the
+     *     usable stores, or if the cluster has no regions yet
      */
     public void setReplicas(int replicas) {
-        if (replicas < 1 || replicas > MAX_REPLICAS) {
-            throw new PlacementDriverException.InvalidRequest(
-                    "replicas is %s; it must be between 1 and %d"
-                            .formatted(Integer.toUnsignedString(replicas), MAX_REPLICAS));
-        }
+        InvalidRequest.checkBetween("replicas", Integer.toUnsignedLong(replicas), 1, MAX_REPLICAS);
         changeConfig(state -> {
             ClusterConfig config = state.config();
             if (!state.isBootstrapped()) {
-                throw new PlacementDriverException.NotEnoughStores(
+                throw new PlacementDriverException.FailedPrecondition(
                         "the cluster has no regions yet; start its stores first");
             }
             int missing = missingStores(state, 0, replicas);
             if (replicas > config.getReplicas() && missing > 0) {
-                throw new PlacementDriverException.NotEnoughStores(
+                throw new PlacementDriverException.FailedPrecondition(
                         "%d replicas need %d stores, but the number of stores that are up, writable and not decommissioned is %d; add stores first"
                                 .formatted(replicas, replicas, replicas - missing));
             }
@@ -145,8 +123,8 @@ public final class SchedulingAdmin {
      * Starts moving all replicas off a store.
      *
      * @throws PlacementDriverException.NotFound if the store is not registered
-     * @throws PlacementDriverException.NotEnoughStores if fewer usable stores than replicas would
-     *     remain, or too few nodes for the PD members
+     * @throws PlacementDriverException.FailedPrecondition if fewer usable stores than replicas
+     *     would remain, or too few nodes for the PD members
      */
     public void decommission(long storeId) {
         changeLifecycle(
@@ -156,7 +134,7 @@ public final class SchedulingAdmin {
                     int needed = Math.max(1, state.config().getReplicas());
                     int missing = missingStores(state, storeId, needed);
                     if (store.isActive() && missing > 0) {
-                        throw new PlacementDriverException.NotEnoughStores(
+                        throw new PlacementDriverException.FailedPrecondition(
                                 "cannot decommission store %s: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; add a store first"
                                         .formatted(
                                                 Long.toUnsignedString(storeId),
@@ -191,7 +169,7 @@ public final class SchedulingAdmin {
                         .filter(member -> state.storeAt(member.getAddress()) == null)
                         .count();
         if (nodes + standalone < needed) {
-            throw new PlacementDriverException.NotEnoughStores(
+            throw new PlacementDriverException.FailedPrecondition(
                     "cannot decommission store %s: the PD needs %d member%s, but the number of other nodes that can run one is %d; add a node first"
                             .formatted(
                                     Long.toUnsignedString(storeId),

@@ -1,6 +1,8 @@
 package io.flaredb.pd.execution;
 
 import io.flaredb.pd.event.EventJournal;
+import io.flaredb.pd.heartbeat.RegionStatsCache;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.schedule.SchedulerKind;
@@ -69,7 +71,8 @@ public final class StepCoordinator {
      */
     public StepCoordinator(
             MetadataStore metadata,
-            HeartbeatView heartbeats,
+            StoreMonitor stores,
+            RegionStatsCache regions,
             Supplier<RegionSettings> regionSettings,
             LongSupplier newPeerIds,
             EventJournal events,
@@ -85,7 +88,7 @@ public final class StepCoordinator {
         this.mergeTimer = new MergeTimer(clock::nanoTime);
         this.observer =
                 new ClusterObserver(
-                        heartbeats, stability, mergeTimer, regionSettings, clock::nanoTime);
+                        stores, regions, stability, mergeTimer, regionSettings, clock::nanoTime);
         for (SchedulerKind kind :
                 SchedulerKind.values()) { // rate() misses the first increment of a new series
             endedSteps(kind.label(), FINISHED);

@@ -1,5 +1,8 @@
 package io.flaredb.pd.metadata;
 
+import static com.google.common.primitives.Bytes.concat;
+
+import com.google.common.primitives.Longs;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -81,7 +84,7 @@ public final class MetadataCodec {
     private MetadataCodec() {}
 
     public static RawEntry nextPeerId(long id) {
-        return new RawEntry(NEXT_PEER_ID, u64(id));
+        return entry(NEXT_PEER_ID, Longs.toByteArray(id));
     }
 
     /** Returns the entry that keeps the routes' peer IDs allocated after the routes are deleted. */
@@ -90,30 +93,20 @@ public final class MetadataCodec {
     }
 
     public static RawEntry nextStoreId(long id) {
-        return new RawEntry(NEXT_STORE_ID, u64(id));
+        return entry(NEXT_STORE_ID, Longs.toByteArray(id));
     }
 
     public static RawEntry members(MemberList members) {
-        byte[] list =
-                GetClusterInfoResponse.newBuilder()
-                        .addAllMembers(members.members())
-                        .build()
-                        .toByteArray();
-        return new RawEntry(
-                MEMBERS,
-                Bytes.wrap(
-                        ByteBuffer.allocate(Long.BYTES + list.length)
-                                .putLong(members.nextId())
-                                .put(list)
-                                .array()));
+        var list = GetClusterInfoResponse.newBuilder().addAllMembers(members.members());
+        return entry(MEMBERS, Longs.toByteArray(members.nextId()), list.build().toByteArray());
     }
 
     public static RawEntry tsoHighWaterMark(long bound) {
-        return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
+        return entry(TSO_HIGH_WATER_MARK, Longs.toByteArray(bound));
     }
 
     public static RawEntry clusterVersion(int version) {
-        return new RawEntry(CLUSTER_VERSION, u64(version));
+        return entry(CLUSTER_VERSION, Longs.toByteArray(version));
     }
 
     public static RawEntry accessPolicy(PolicyState state) {
@@ -123,46 +116,38 @@ public final class MetadataCodec {
                 ByteBuffer.allocate(Integer.BYTES + count * Long.BYTES + policy.length)
                         .putInt(count);
         state.requestIds().forEach(value::putLong);
-        return new RawEntry(ACCESS_POLICY, Bytes.wrap(value.put(policy).array()));
+        return entry(ACCESS_POLICY, value.put(policy).array());
     }
 
     public static RawEntry config(ClusterConfig config) {
-        return new RawEntry(CONFIG, Bytes.wrap(config.toByteArray()));
+        return entry(CONFIG, config.toByteArray());
     }
 
     static RawEntry events(List<EventRecord> events) {
-        return new RawEntry(
-                EVENTS,
-                Bytes.wrap(
-                        ListEventsResponse.newBuilder()
-                                .addAllEvents(events)
-                                .build()
-                                .toByteArray()));
+        return entry(
+                EVENTS, ListEventsResponse.newBuilder().addAllEvents(events).build().toByteArray());
     }
 
     public static RawEntry lastBackup(long millis) {
-        return new RawEntry(LAST_BACKUP, u64(millis));
+        return entry(LAST_BACKUP, Longs.toByteArray(millis));
     }
 
     public static RawEntry step(ScheduledStep step) {
-        return new RawEntry(keyWithId(STEP, step.getRegionId()), Bytes.wrap(step.toByteArray()));
+        return entry(keyWithId(STEP, step.getRegionId()), step.toByteArray());
     }
 
     public static RawEntry admittedSplit(AdmittedSplit split) {
-        ByteBuffer value =
-                ByteBuffer.allocate(Long.BYTES + split.key().size())
-                        .putLong(split.parentVersion())
-                        .put(split.key().unsafeArray());
-        return new RawEntry(keyWithId(SPLIT, split.childId()), Bytes.wrap(value.array()));
+        byte[] version = Longs.toByteArray(split.parentVersion());
+        return entry(keyWithId(SPLIT, split.childId()), version, split.key().unsafeArray());
     }
 
     public static RawEntry endedSplit(AdmittedSplit split) {
-        return new RawEntry(keyWithId(SPLIT, split.childId()), Bytes.EMPTY);
+        return entry(keyWithId(SPLIT, split.childId()));
     }
 
     /** Returns the entry of a region whose step has ended: an entry with an empty value. */
     public static RawEntry endedStep(long regionId) {
-        return new RawEntry(keyWithId(STEP, regionId), Bytes.EMPTY);
+        return entry(keyWithId(STEP, regionId));
     }
 
     /** Returns the entry for the version base and the banned stores. */
@@ -171,50 +156,42 @@ public final class MetadataCodec {
                 ByteBuffer.allocate(Long.BYTES * (1 + state.lostStoreIds().size()))
                         .putLong(state.versionBase());
         state.lostStoreIds().forEach(value::putLong);
-        return new RawEntry(LOST_STORES, Bytes.wrap(value.array()));
+        return entry(LOST_STORES, value.array());
     }
 
     public static RawEntry recovery(RegionRecovery recovery) {
-        return new RawEntry(
-                keyWithId(RECOVERY, recovery.getRegion().getId()),
-                Bytes.wrap(recovery.toByteArray()));
+        return entry(keyWithId(RECOVERY, recovery.getRegion().getId()), recovery.toByteArray());
     }
 
     /** Returns the entry that deletes a region's recovery. */
     public static RawEntry finishedRecovery(long regionId) {
-        return new RawEntry(keyWithId(RECOVERY, regionId), Bytes.EMPTY);
+        return entry(keyWithId(RECOVERY, regionId));
     }
 
     public static RawEntry region(RegionRoute route) {
-        return new RawEntry(
-                keyWithId(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
+        return entry(keyWithId(REGION, route.getRegion().getId()), route.toByteArray());
     }
 
     /** Returns the entry that deletes a region. */
     public static RawEntry removedRegion(long id) {
-        return new RawEntry(keyWithId(REGION, id), Bytes.EMPTY);
+        return entry(keyWithId(REGION, id));
     }
 
     public static RawEntry store(StoreRecord store) {
-        byte[] status = store.status().toByteArray();
-        byte[] value =
-                ByteBuffer.allocate(UuidBytes.LENGTH + status.length)
-                        .put(UuidBytes.encode(store.uuid()))
-                        .put(status)
-                        .array();
-        return new RawEntry(keyWithId(STORE, store.id()), Bytes.wrap(value));
+        byte[] uuid = UuidBytes.encode(store.uuid());
+        return entry(keyWithId(STORE, store.id()), uuid, store.status().toByteArray());
     }
 
     /** Returns the entry that deletes a store. */
     public static RawEntry removedStore(long id) {
-        return new RawEntry(keyWithId(STORE, id), Bytes.EMPTY);
+        return entry(keyWithId(STORE, id));
     }
 
     private static long readU64(Bytes key, Bytes value) {
         if (value.size() != Long.BYTES) {
             throw malformed(key, null);
         }
-        return ByteBuffer.wrap(value.unsafeArray()).getLong();
+        return Longs.fromByteArray(value.unsafeArray());
     }
 
     /**
@@ -320,21 +297,16 @@ public final class MetadataCodec {
                 lastBackupMillis = readU64(key, value);
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
+            } else if (startsWith(key, STEP) && value.isEmpty()) {
+                steps.remove(idIn(key));
             } else if (startsWith(key, STEP)) {
-                long regionId = idIn(key);
-                if (value.isEmpty()) {
-                    steps.remove(regionId);
-                } else {
-                    steps.put(regionId, ScheduledStep.parseFrom(value.unsafeArray()));
-                }
+                steps.put(idIn(key), ScheduledStep.parseFrom(value.unsafeArray()));
             } else if (startsWith(key, SPLIT) && value.isEmpty()) {
                 splits.remove(idIn(key));
             } else if (startsWith(key, SPLIT) && value.size() > Long.BYTES) {
-                byte[] bytes = value.unsafeArray();
-                Bytes splitKey = Bytes.wrap(Arrays.copyOfRange(bytes, Long.BYTES, bytes.length));
+                long version = Longs.fromByteArray(value.unsafeArray());
                 splits.put(
-                        idIn(key),
-                        new AdmittedSplit(idIn(key), ByteBuffer.wrap(bytes).getLong(), splitKey));
+                        idIn(key), new AdmittedSplit(idIn(key), version, value.slice(Long.BYTES)));
             } else if (key.equals(LOST_STORES)
                     && !value.isEmpty()
                     && value.size() % Long.BYTES == 0) {
@@ -360,7 +332,7 @@ public final class MetadataCodec {
             } else if (startsWith(key, STORE) && value.isEmpty()) {
                 stores.remove(idIn(key));
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
-                StoreRecord store = readStore(value.unsafeArray());
+                StoreRecord store = readStore(value);
                 stores.put(store.id(), store);
             } else {
                 throw malformed(key, null);
@@ -441,12 +413,10 @@ public final class MetadataCodec {
         return new RecoveryState(versionBase, ids, Map.of());
     }
 
-    private static StoreRecord readStore(byte[] value) throws InvalidProtocolBufferException {
-        UUID uuid = UuidBytes.decode(Arrays.copyOf(value, UuidBytes.LENGTH));
-        StoreStatus status =
-                StoreStatus.parser()
-                        .parseFrom(value, UuidBytes.LENGTH, value.length - UuidBytes.LENGTH);
-        return new StoreRecord(uuid, status);
+    private static StoreRecord readStore(Bytes value) throws InvalidProtocolBufferException {
+        UUID uuid = UuidBytes.decode(Arrays.copyOf(value.unsafeArray(), UuidBytes.LENGTH));
+        return new StoreRecord(
+                uuid, StoreStatus.parseFrom(value.slice(UuidBytes.LENGTH).unsafeArray()));
     }
 
     /**
@@ -461,19 +431,16 @@ public final class MetadataCodec {
     }
 
     private static Bytes keyWithId(Bytes prefix, long number) {
-        return Bytes.wrap(
-                ByteBuffer.allocate(prefix.size() + Long.BYTES)
-                        .put(prefix.unsafeArray())
-                        .putLong(number)
-                        .array());
+        return Bytes.wrap(concat(prefix.unsafeArray(), Longs.toByteArray(number)));
+    }
+
+    /** Returns an entry whose value consists of the parts. Without parts, it deletes the key. */
+    private static RawEntry entry(Bytes key, byte[]... parts) {
+        return new RawEntry(key, Bytes.wrap(concat(parts)));
     }
 
     private static long idIn(Bytes key) {
         return ByteBuffer.wrap(key.unsafeArray()).getLong(key.size() - Long.BYTES);
-    }
-
-    private static Bytes u64(long number) {
-        return Bytes.wrap(ByteBuffer.allocate(Long.BYTES).putLong(number).array());
     }
 
     private static boolean startsWith(Bytes key, Bytes prefix) {

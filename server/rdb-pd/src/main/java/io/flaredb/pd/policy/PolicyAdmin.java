@@ -33,24 +33,12 @@ import java.util.function.LongSupplier;
 /**
  * Serves the requests of the Auth service of authpb.proto during one leader term. A rejected
  * request throws {@link PlacementDriverException}. Thread-safe.
+ *
+ * @param requireCluster throws if a request's cluster ID is wrong
+ * @param wallClock milliseconds since the Unix epoch
  */
-public final class PolicyAdmin {
-    private final MetadataStore metadata;
-    private final LongConsumer requireCluster;
-    private final LongSupplier wallClock;
-
-    /**
-     * Creates the operations of a term.
-     *
-     * @param requireCluster throws if a request's cluster ID is wrong
-     * @param wallClock milliseconds since the Unix epoch
-     */
-    public PolicyAdmin(
-            MetadataStore metadata, LongConsumer requireCluster, LongSupplier wallClock) {
-        this.metadata = metadata;
-        this.requireCluster = requireCluster;
-        this.wallClock = wallClock;
-    }
+public record PolicyAdmin(
+        MetadataStore metadata, LongConsumer requireCluster, LongSupplier wallClock) {
 
     /** Returns the committed policy with the user root and without token hashes. Never blocks. */
     public GetPolicyResponse describe() {
@@ -130,7 +118,7 @@ public final class PolicyAdmin {
                         .filter(each -> each.getId().equals(tokenId))
                         .findFirst()
                         .orElseThrow(() ->
-                                new PlacementDriverException.PolicyRejected(
+                                new PlacementDriverException.FailedPrecondition(
                                         "the token was created, but has already been revoked; create another one"));
         return CreateTokenResponse.newBuilder().setToken(token.toBuilder().clearSha256()).build();
     }

@@ -4,9 +4,9 @@ import static io.flaredb.rpc.auth.CallerIdentity.ROOT;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.pd.PlacementDriverException.FailedPrecondition;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.PlacementDriverException.NotFound;
-import io.flaredb.pd.PlacementDriverException.PolicyRejected;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
@@ -81,7 +81,7 @@ final class PolicyEditor {
                     "the user name \"node\" is reserved for node certificates; choose another name");
         }
         if (users.putIfAbsent(name, User.newBuilder().setName(name).build()) != null) {
-            throw new PolicyRejected("user \"%s\" already exists".formatted(name));
+            throw new FailedPrecondition("user \"%s\" already exists".formatted(name));
         }
         initialRoles.forEach(role -> grantRole(name, role));
     }
@@ -95,7 +95,7 @@ final class PolicyEditor {
         Set<String> granted = new TreeSet<>(user.getRolesList());
         granted.add(role(roleName).getName());
         if (granted.size() > MAX_ROLES_PER_USER) {
-            throw new PolicyRejected(
+            throw new FailedPrecondition(
                     "user \"%s\" would have %d roles; the maximum is %d"
                             .formatted(userName, granted.size(), MAX_ROLES_PER_USER));
         }
@@ -122,7 +122,7 @@ final class PolicyEditor {
         }
         if (tokens().anyMatch(
                         token -> token.getId().equals(id) || token.getSha256().equals(sha256))) {
-            throw new PolicyRejected(
+            throw new FailedPrecondition(
                     "a token with the ID %s or with the same hash already exists; generate another one"
                             .formatted(id));
         }
@@ -147,7 +147,7 @@ final class PolicyEditor {
     void createRole(String name) {
         checkName("role", name);
         if (roles.putIfAbsent(name, Role.newBuilder().setName(name).build()) != null) {
-            throw new PolicyRejected("role \"%s\" already exists".formatted(name));
+            throw new FailedPrecondition("role \"%s\" already exists".formatted(name));
         }
     }
 
@@ -249,7 +249,7 @@ final class PolicyEditor {
         }
         String exceeded = findExceededLimit();
         if (exceeded != null) {
-            throw new PolicyRejected(exceeded);
+            throw new FailedPrecondition(exceeded);
         }
         // The keys do not count toward MAX_BYTES, so that a full policy cannot fail a heartbeat.
         return build().toBuilder().addAllEtcdCaKeys(etcdCaKeys).build();

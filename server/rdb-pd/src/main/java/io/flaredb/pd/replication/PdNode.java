@@ -305,11 +305,11 @@ public final class PdNode implements AutoCloseable {
                 JRaftHost.open(
                         engine,
                         new RaftOptions(
-                                        clusterId(),
-                                        self,
-                                        RaftTiming.of(options.electionTimeout()),
-                                        options.snapshotCount())
-                                .withRole(HostRole.PLACEMENT_DRIVER),
+                                clusterId(),
+                                self,
+                                RaftTiming.of(options.electionTimeout()),
+                                options.snapshotCount(),
+                                HostRole.PLACEMENT_DRIVER),
                         addresses,
                         options.environment().channelCredentials(),
                         onFatal);

@@ -42,7 +42,6 @@ final class SupersededMarker {
         return new DataDirectoryUnusableException(
                 "data directory "
                         + dataDir
-                        + " belongs to a placement driver that 'flaredb recover pd' has replaced; start with an empty directory and --join",
-                null);
+                        + " belongs to a placement driver that 'flaredb recover pd' has replaced; start with an empty directory and --join");
     }
 }

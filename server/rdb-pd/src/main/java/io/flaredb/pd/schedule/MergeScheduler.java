@@ -7,12 +7,7 @@ package io.flaredb.pd.schedule;
  * <p>A merge needs both regions on the same stores, so the smaller one moves first. The pairs do
  * not depend on the steps in flight, so successive rounds work on the same pairs.
  */
-final class MergeScheduler {
-    private final SchedulePlan plan;
-
-    MergeScheduler(SchedulePlan plan) {
-        this.plan = plan;
-    }
+record MergeScheduler(SchedulePlan plan) {
 
     void run() {
         int lastPaired = -1;

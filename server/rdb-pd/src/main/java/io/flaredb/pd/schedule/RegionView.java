@@ -23,9 +23,4 @@ public record RegionView(
         stores = List.copyOf(stores);
         unresponsive = Set.copyOf(unresponsive);
     }
-
-    /** Creates the view of an empty, idle region that is not merged. */
-    RegionView(long id, List<Long> stores, long leader, Set<Long> unresponsive) {
-        this(id, stores, leader, unresponsive, new RegionLoad(0, true, 0), false);
-    }
 }

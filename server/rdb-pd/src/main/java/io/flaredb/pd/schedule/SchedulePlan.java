@@ -103,12 +103,7 @@ final class SchedulePlan {
 
     /** Returns a store. A store that is not registered counts as down. */
     StoreLoad store(Long id) {
-        return stores.computeIfAbsent(id, SchedulePlan::unregistered);
-    }
-
-    private static StoreLoad unregistered(long id) {
-        return new StoreLoad(
-                new StoreView(id, StoreView.Liveness.DOWN, "", false, false, 0, false));
+        return stores.computeIfAbsent(id, absent -> new StoreLoad(StoreView.unregistered(absent)));
     }
 
     Collection<StoreLoad> stores() {

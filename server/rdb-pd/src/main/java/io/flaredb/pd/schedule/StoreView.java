@@ -20,24 +20,9 @@ public record StoreView(
         long successor,
         boolean flapping,
         DiskUsage disk) {
-    /** Creates the view of a store whose disk is unknown. */
-    public StoreView(
-            long id,
-            Liveness liveness,
-            String zone,
-            boolean writable,
-            boolean decommissioning,
-            long successor,
-            boolean flapping) {
-        this(
-                id,
-                liveness,
-                zone,
-                writable,
-                decommissioning,
-                successor,
-                flapping,
-                new DiskUsage(0, 0));
+    /** Returns the view of a store that is not registered, and therefore down. */
+    public static StoreView unregistered(long id) {
+        return new StoreView(id, Liveness.DOWN, "", false, false, 0, false, new DiskUsage(0, 0));
     }
 
     /** How recently a store has sent a heartbeat. */

@@ -45,14 +45,11 @@ final class PdStatusMapper {
         return switch (rejected) {
             case PlacementDriverException.InvalidRequest invalid -> Status.INVALID_ARGUMENT;
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.BootstrapMismatch other -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.RecoveryRejected unsafe -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.NotEnoughStores few -> Status.FAILED_PRECONDITION;
+
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
-            case PlacementDriverException.MembershipRejected unused -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.VersionMismatch unused -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.PolicyRejected unused -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.MembershipRejected members -> Status.FAILED_PRECONDITION;
+
+            case PlacementDriverException.FailedPrecondition state -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
             case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;
             case PlacementDriverException.Unavailable unavailable -> Status.UNAVAILABLE;

@@ -15,7 +15,6 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
@@ -54,15 +53,6 @@ public final class PlacementDriverServer implements AutoCloseable {
         this.generation = new GenerationMonitor(node, List.of(), node::failAsSuperseded);
     }
 
-    /** Starts a server with the default {@link PdOptions}. */
-    public static PlacementDriverServer start(
-            HostAndPort address,
-            Path dataDir,
-            ServerEnvironment environment,
-            Consumer<Throwable> onFatal) {
-        return start(address, dataDir, PdOptions.defaults().withEnvironment(environment), onFatal);
-    }
-
     /**
      * Opens the data directory and starts the server. Creates a cluster if the directory is missing
      * or empty. The only member of a cluster is ready for requests when this method returns.
@@ -74,13 +64,7 @@ public final class PlacementDriverServer implements AutoCloseable {
      */
     public static PlacementDriverServer start(
             HostAndPort address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
-        return start(ServerAddress.of(address), dataDir, options, onFatal);
-    }
-
-    /** Starts a server whose advertised address may differ from its listen address. */
-    public static PlacementDriverServer start(
-            ServerAddress address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
-        return start(address, dataDir, List.of(), options, onFatal);
+        return start(ServerAddress.of(address), dataDir, List.of(), options, onFatal);
     }
 
     /**

@@ -1,5 +1,7 @@
 package io.flaredb.pd.tso;
 
+import static io.flaredb.pd.PlacementDriverException.InvalidRequest.checkBetween;
+
 import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
@@ -19,30 +21,14 @@ public final class RestoreFloor {
      * @throws PlacementDriverException.InvalidRequest if a number is out of range
      */
     public static long of(AdvanceTsoRequest request, long nowMillis) {
-        long highest =
-                checked(
-                        "source_highest",
-                        request.getSourceHighest(),
-                        1,
-                        ClusterLimits.RESTORED_VERSION_LIMIT);
-        long above = checked("above", request.getAbove(), 0, ClusterLimits.RESTORED_VERSION_LIMIT);
-        long then =
-                TimestampLayout.firstOf(
-                        checked(
-                                "source_clock_ms",
-                                request.getSourceClockMs(),
-                                1,
-                                ClusterLimits.RESTORED_CLOCK_LIMIT_MS));
+        long maxVersion = ClusterLimits.RESTORED_VERSION_LIMIT - 1;
+        long maxMillis = ClusterLimits.RESTORED_CLOCK_LIMIT_MS - 1;
+        long highest = checkBetween("source_highest", request.getSourceHighest(), 1, maxVersion);
+        long above = checkBetween("above", request.getAbove(), 0, maxVersion);
+        long thenMillis = checkBetween("source_clock_ms", request.getSourceClockMs(), 1, maxMillis);
+        long then = TimestampLayout.firstOf(thenMillis);
         long projected = TimestampLayout.firstOf(nowMillis) + Math.max(0, highest - then);
         // The second term applies only if this clock is far behind the time of the backup.
         return Math.max(Math.max(projected, above) + MARGIN, highest + MARGIN / 2);
-    }
-
-    private static long checked(String field, long value, long min, long limit) {
-        String problem = ClusterLimits.rangeProblem(field, value, min, limit - 1);
-        if (problem != null) {
-            throw new PlacementDriverException.InvalidRequest(problem);
-        }
-        return value;
     }
 }

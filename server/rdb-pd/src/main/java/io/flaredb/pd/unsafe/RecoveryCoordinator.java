@@ -132,7 +132,7 @@ public final class RecoveryCoordinator {
                 continue;
             }
             if (isRunning.test(state.requireStore(id).id())) {
-                throw new PlacementDriverException.RecoveryRejected(
+                throw new PlacementDriverException.FailedPrecondition(
                         "store %s is up, so it is not lost; if it has just failed, retry when 'store list' no longer shows it as up"
                                 .formatted(Long.toUnsignedString(id)));
             }
@@ -142,7 +142,7 @@ public final class RecoveryCoordinator {
     private static void checkAllHaveData(List<RegionRecovery.Builder> recoveries) {
         for (RegionRecovery.Builder recovery : recoveries) {
             if (!recovery.hasSource()) {
-                throw new PlacementDriverException.RecoveryRejected(
+                throw new PlacementDriverException.FailedPrecondition(
                         "region %s has no surviving replica; add --recreate-empty to recreate it without its data"
                                 .formatted(Long.toUnsignedString(recovery.getRegion().getId())));
             }

@@ -71,7 +71,7 @@ final class RecoveryPlanner {
      * Returns the plan. A recovery that was confirmed earlier and can still finish is included
      * unchanged. A new one has no peer ID and no version base yet.
      *
-     * @throws PlacementDriverException.RecoveryRejected if no safe plan exists
+     * @throws PlacementDriverException.FailedPrecondition if no safe plan exists
      */
     RecoverRegionsResponse.Builder plan() {
         RecoverRegionsResponse.Builder plan = RecoverRegionsResponse.newBuilder();
@@ -181,25 +181,21 @@ final class RecoveryPlanner {
 
     private void checkUnavailable(Region region, List<ReplicaState> replicas) {
         String id = Long.toUnsignedString(region.getId());
-        knownStores(region, replicas)
-                .filter(store -> !isLost(store) && !reports.containsKey(store))
-                .findFirst()
-                .ifPresent(store -> {
-                    throw new PlacementDriverException.RecoveryRejected(
-                            "store %s has a replica of region %s and does not respond; start it, or list it as lost"
-                                    .formatted(Long.toUnsignedString(store), id));
-                });
-        replicas.stream()
-                .filter(ReplicaState::hasLeader)
-                .findFirst()
-                .ifPresent(replica -> {
-                    throw new PlacementDriverException.RecoveryRejected(
-                            "region %s still has a leader on store %s, so a store that is listed as lost may be running; stop it and retry"
-                                    .formatted(
-                                            id,
-                                            Long.toUnsignedString(
-                                                    replica.getLeader().getStoreId())));
-                });
+        for (long store : knownStores(region, replicas).toList()) {
+            if (!isLost(store) && !reports.containsKey(store)) {
+                throw new PlacementDriverException.FailedPrecondition(
+                        "store %s has a replica of region %s and does not respond; start it, or list it as lost"
+                                .formatted(Long.toUnsignedString(store), id));
+            }
+        }
+        for (ReplicaState replica : replicas) {
+            if (replica.hasLeader()) {
+                String leader = Long.toUnsignedString(replica.getLeader().getStoreId());
+                throw new PlacementDriverException.FailedPrecondition(
+                        "region %s still has a leader on store %s, so a store that is listed as lost may be running; stop it and retry"
+                                .formatted(id, leader));
+            }
+        }
     }
 
     private RegionRecovery recoveryOf(
@@ -235,15 +231,7 @@ final class RecoveryPlanner {
     private void chooseSource(
             Region region, List<ReplicaState> replicas, RegionRecovery.Builder recovery) {
         Bytes start = ClusterState.rangeOf(region).startInclusive();
-        leftSources.removeIf(left ->
-                !new KeyRange(
-                                Bytes.EMPTY,
-                                Bytes.wrap(
-                                        (left.hasMergeSource()
-                                                        ? left.getMergeSource().getEndKey()
-                                                        : left.getEndKey())
-                                                .toByteArray()))
-                        .contains(start));
+        leftSources.removeIf(left -> !reaches(left, start));
         List<ReplicaState> usable =
                 replicas.stream()
                         .filter(replica ->
@@ -284,6 +272,11 @@ final class RecoveryPlanner {
         leftSources.push(chosen);
     }
 
+    private static boolean reaches(ReplicaState left, Bytes key) {
+        var end = left.hasMergeSource() ? left.getMergeSource().getEndKey() : left.getEndKey();
+        return new KeyRange(Bytes.EMPTY, Bytes.wrap(end.toByteArray())).contains(key);
+    }
+
     /** Selects the active store with the fewest replicas. */
     private long storeForEmptyRegion(Region region) {
         long storeId =
@@ -295,7 +288,7 @@ final class RecoveryPlanner {
                                         reports.getOrDefault(id, List.of()).size()
                                                 + recreatedByStore.getOrDefault(id, 0)))
                         .orElseThrow(() ->
-                                new PlacementDriverException.RecoveryRejected(
+                                new PlacementDriverException.FailedPrecondition(
                                         "region %s has no surviving replica, and no store is available to recreate it; start a new store first"
                                                 .formatted(Long.toUnsignedString(region.getId()))));
         recreatedByStore.merge(storeId, 1, Integer::sum);

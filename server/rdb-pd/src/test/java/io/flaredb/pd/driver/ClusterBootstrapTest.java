@@ -140,7 +140,7 @@ class ClusterBootstrapTest {
     void rejectsLayoutThatDiffersFromWaitingStore() {
         requestBootstrap(1, 3, "g", "n", "t", "x");
         assertThatThrownBy(() -> requestBootstrap(2, 3))
-                .isInstanceOf(PlacementDriverException.BootstrapMismatch.class)
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                 .hasMessage(
                         "store 2 requests 1 region of 3 replicas, but waiting store 1"
                                 + " requests 5 regions of 3 replicas split at \"g\", \"n\","

@@ -6,6 +6,7 @@ import static io.flaredb.proto.pd.RegionHealth.REGION_HEALTH_UNDER_REPLICATED;
 import static io.flaredb.proto.pd.RegionHealth.REGION_HEALTH_UNSPECIFIED;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.pd.heartbeat.RegionStatsCache;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.event.EventJournal;
+import io.flaredb.pd.heartbeat.HeartbeatTracker;
+import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;

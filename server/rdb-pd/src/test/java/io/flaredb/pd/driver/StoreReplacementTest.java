@@ -158,7 +158,7 @@ class StoreReplacementTest {
 
     private void assertInUse(long store, String message) {
         assertThatThrownBy(() -> driver.removeStore(store))
-                .isInstanceOf(PlacementDriverException.StoreInUse.class)
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                 .hasMessage(message);
     }
 

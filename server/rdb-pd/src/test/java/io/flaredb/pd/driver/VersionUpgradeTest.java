@@ -7,6 +7,7 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.TestPdOptions;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -24,7 +25,7 @@ class VersionUpgradeTest {
 
     private PdNode open(NodeVersion version) {
         return PdNode.openInProcess(
-                directory, PdOptions.defaults().withVersion(version), unused -> {});
+                directory, TestPdOptions.withVersion(PdOptions.defaults(), version), unused -> {});
     }
 
     private static RegisterStoreResponse register(PdNode pd, int store, NodeVersion version) {
@@ -53,7 +54,7 @@ class VersionUpgradeTest {
             assertThat(pd.leader().store(1).getVersion()).isEqualTo(NEW);
             for (int store : new int[] {1, 3}) {
                 assertThatThrownBy(() -> register(pd, store, OLD))
-                        .isInstanceOf(PlacementDriverException.VersionMismatch.class)
+                        .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                         .hasMessageContaining("supports only cluster version 1");
             }
         }

@@ -422,7 +422,7 @@ class StepExecutionTest {
     void decommissionsAStoreIfEnoughRemain() {
         start(3, "g", "p");
         assertThatThrownBy(() -> driver.scheduling().decommission(1))
-                .isInstanceOf(PlacementDriverException.NotEnoughStores.class)
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                 .hasMessageContaining("cannot decommission store 1: replicas is 3");
         assertThatThrownBy(() -> driver.scheduling().decommission(9))
                 .isInstanceOf(PlacementDriverException.NotFound.class);
@@ -433,7 +433,7 @@ class StepExecutionTest {
         assertThat(driver.store(1).getLifecycle())
                 .isEqualTo(StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING);
         assertThatThrownBy(() -> driver.scheduling().decommission(2))
-                .isInstanceOf(PlacementDriverException.NotEnoughStores.class);
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class);
         failOver();
         runUntil(() ->
                 driver.store(1).getLifecycle() == StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED);
@@ -509,7 +509,7 @@ class StepExecutionTest {
     void followsTheConfiguredReplicaCountAndKeepsAnOperatorsReplica() {
         start(5);
         assertThatThrownBy(() -> driver.scheduling().setReplicas(6))
-                .isInstanceOf(PlacementDriverException.NotEnoughStores.class);
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class);
         assertThatThrownBy(() -> driver.scheduling().setReplicas(0))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class);
         SimulatedRegion region = regions.getFirst();

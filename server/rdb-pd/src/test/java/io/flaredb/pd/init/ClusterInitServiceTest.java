@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.TestPdOptions;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
 import io.flaredb.rpc.RpcServer;
@@ -41,7 +42,7 @@ class ClusterInitServiceTest {
         try (PdNode pd =
                         PdNode.open(
                                 directory,
-                                PdOptions.defaults().withVersion(earlier),
+                                TestPdOptions.withVersion(PdOptions.defaults(), earlier),
                                 unused -> {});
                 RpcServer server =
                         RpcServer.start(

@@ -14,6 +14,7 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.testing.TestPdOptions;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.ClusterConfig;
@@ -77,7 +78,7 @@ class MembershipTest {
 
     @Test
     void addedMembersKeepTheMetadataAndTimestampOrderAfterTheFirstIsRemoved() {
-        options = options.withSnapshotCount(2); // New members need a snapshot.
+        options = TestPdOptions.withSnapshotCount(options, 2); // New members need a snapshot.
         MemberProcess first = create("a", 0);
         long store = register(first);
         long before = timestamp();
@@ -300,7 +301,8 @@ class MembershipTest {
     void clusterVersionRisesOnlyAfterTheLastMemberHasBeenUpgraded() {
         PdOptions upgraded = options;
         PdOptions old =
-                options.withVersion(NodeVersion.newBuilder().setMaxClusterVersion(1).build());
+                TestPdOptions.withVersion(
+                        options, NodeVersion.newBuilder().setMaxClusterVersion(1).build());
         options = old;
         MemberProcess first = create("a", 0);
         MemberProcess second = added("b", first);

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.pd.PlacementDriverException.FailedPrecondition;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.PlacementDriverException.NotFound;
-import io.flaredb.pd.PlacementDriverException.PolicyRejected;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
@@ -39,7 +39,7 @@ class PolicyEditorTest {
     void changesOnlyTheTokensOfRoot() {
         editor.createRole("app");
         assertThatThrownBy(() -> editor.createUser("root", List.of()))
-                .isInstanceOf(PolicyRejected.class);
+                .isInstanceOf(FailedPrecondition.class);
         assertThatThrownBy(() -> editor.deleteUser("root")).isInstanceOf(InvalidRequest.class);
         assertThatThrownBy(() -> editor.grantRole("root", "app"))
                 .isInstanceOf(InvalidRequest.class);
@@ -55,9 +55,9 @@ class PolicyEditorTest {
         editor.createToken("root", "t1", hash(1), 0);
 
         assertThatThrownBy(() -> editor.createToken("alice", "t1", hash(2), 0))
-                .isInstanceOf(PolicyRejected.class);
+                .isInstanceOf(FailedPrecondition.class);
         assertThatThrownBy(() -> editor.createToken("alice", "t2", hash(1), 0))
-                .isInstanceOf(PolicyRejected.class);
+                .isInstanceOf(FailedPrecondition.class);
         assertThatThrownBy(() -> editor.createToken("alice", "t2", ByteString.EMPTY, 0))
                 .isInstanceOf(InvalidRequest.class);
         assertThatThrownBy(() -> editor.createToken("alice", "t2", hash(2), -1))
@@ -99,7 +99,7 @@ class PolicyEditorTest {
                                     addition.accept(next);
                                     next.finish();
                                 })
-                        .isInstanceOf(PolicyRejected.class)
+                        .isInstanceOf(FailedPrecondition.class)
                         .hasMessageContaining(message));
     }
 

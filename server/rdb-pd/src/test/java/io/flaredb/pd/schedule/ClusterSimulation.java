@@ -99,7 +99,14 @@ final class ClusterSimulation {
                             .sorted()
                             .boxed()
                             .toList();
-            regions.add(new RegionView(regions.size(), chosen, chosen.getFirst(), Set.of()));
+            regions.add(
+                    new RegionView(
+                            regions.size(),
+                            chosen,
+                            chosen.getFirst(),
+                            Set.of(),
+                            new RegionLoad(0, true, 0),
+                            false));
         }
     }
 
@@ -163,7 +170,8 @@ final class ClusterSimulation {
                 store.writable,
                 store.decommissioning,
                 store.successor,
-                round - store.previousStart < FLAP_WINDOW);
+                round - store.previousStart < FLAP_WINDOW,
+                new DiskUsage(0, 0));
     }
 
     SimulatedStore store(long id) {
@@ -183,7 +191,7 @@ final class ClusterSimulation {
     private RegionView observe(long id, List<Long> members, long leader) {
         List<Long> responsive = members.stream().filter(this::responds).toList();
         if (!hasMajority(members)) {
-            return new RegionView(id, members, 0, Set.of());
+            return new RegionView(id, members, 0, Set.of(), new RegionLoad(0, true, 0), false);
         }
         return new RegionView(
                 id,
@@ -191,7 +199,9 @@ final class ClusterSimulation {
                 responsive.contains(leader)
                         ? leader
                         : responsive.get(random.nextInt(responsive.size())),
-                members.stream().filter(store -> !responds(store)).collect(Collectors.toSet()));
+                members.stream().filter(store -> !responds(store)).collect(Collectors.toSet()),
+                new RegionLoad(0, true, 0),
+                false);
     }
 
     /** Executes the next stage of a step. Returns whether the step has finished or failed. */

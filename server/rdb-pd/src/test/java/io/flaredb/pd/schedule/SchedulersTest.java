@@ -38,7 +38,7 @@ class SchedulersTest {
     @Test
     void keepsDownReplicaWhileNoStoreCanReplaceIt() {
         addRegion(1, 2, 3);
-        var full = new StoreView(4, Liveness.UP, "", false, false, 0, false);
+        var full = new StoreView(4, Liveness.UP, "", false, false, 0, false, new DiskUsage(0, 0));
         stores = List.of(up(1), up(2), down(3), full, decommissioning(5), down(6));
 
         assertThat(plan()).isEmpty();
@@ -47,9 +47,15 @@ class SchedulersTest {
     @Test
     void regionWithoutLeaderOrMajorityGetsNoStep() {
         stores = List.of(up(1), up(2), down(3), up(4));
-        regions.add(new RegionView(1, List.of(1L, 2L, 3L), 0, Set.of()));
-        regions.add(new RegionView(2, List.of(1L, 2L, 3L), 1, Set.of(2L)));
-        regions.add(new RegionView(3, List.of(1L, 2L, 3L), 3, Set.of()));
+        regions.add(
+                new RegionView(
+                        1, List.of(1L, 2L, 3L), 0, Set.of(), new RegionLoad(0, true, 0), false));
+        regions.add(
+                new RegionView(
+                        2, List.of(1L, 2L, 3L), 1, Set.of(2L), new RegionLoad(0, true, 0), false));
+        regions.add(
+                new RegionView(
+                        3, List.of(1L, 2L, 3L), 3, Set.of(), new RegionLoad(0, true, 0), false));
 
         assertThat(plan()).isEmpty();
     }
@@ -96,7 +102,14 @@ class SchedulersTest {
     @Test
     void keepsDecommissioningReplicaWhileAnotherIsUnresponsive() {
         stores = List.of(up(1), up(2), up(3), decommissioning(4));
-        regions.add(new RegionView(1, List.of(1L, 2L, 3L, 4L), 1, Set.of(3L)));
+        regions.add(
+                new RegionView(
+                        1,
+                        List.of(1L, 2L, 3L, 4L),
+                        1,
+                        Set.of(3L),
+                        new RegionLoad(0, true, 0),
+                        false));
 
         assertThat(plan()).isEmpty();
     }
@@ -142,8 +155,12 @@ class SchedulersTest {
     @Test
     void restartedStoreLeadsOnlyRegionsWhoseReplicaResponds() {
         stores = List.of(up(1), up(2), up(3));
-        regions.add(new RegionView(1, List.of(1L, 2L, 3L), 1, Set.of(3L)));
-        regions.add(new RegionView(2, List.of(1L, 2L, 3L), 2, Set.of(3L)));
+        regions.add(
+                new RegionView(
+                        1, List.of(1L, 2L, 3L), 1, Set.of(3L), new RegionLoad(0, true, 0), false));
+        regions.add(
+                new RegionView(
+                        2, List.of(1L, 2L, 3L), 2, Set.of(3L), new RegionLoad(0, true, 0), false));
         addRegion(1, 2, 3);
 
         assertThat(plan()).containsExactly(new TransferLeader(BALANCE_LEADERS, 3, 1, 3));
@@ -186,7 +203,14 @@ class SchedulersTest {
     /** Adds a healthy region that the first store leads. */
     private void addRegion(long... storeIds) {
         List<Long> members = Arrays.stream(storeIds).boxed().toList();
-        regions.add(new RegionView(regions.size() + 1L, members, storeIds[0], Set.of()));
+        regions.add(
+                new RegionView(
+                        regions.size() + 1L,
+                        members,
+                        storeIds[0],
+                        Set.of(),
+                        new RegionLoad(0, true, 0),
+                        false));
     }
 
     private static StoreView up(long id) {
@@ -194,7 +218,7 @@ class SchedulersTest {
     }
 
     private static StoreView in(long id, String zone) {
-        return new StoreView(id, Liveness.UP, zone, true, false, 0, false);
+        return new StoreView(id, Liveness.UP, zone, true, false, 0, false, new DiskUsage(0, 0));
     }
 
     private static StoreView down(long id) {
@@ -202,10 +226,10 @@ class SchedulersTest {
     }
 
     private static StoreView stopped(long id, Liveness liveness, long successor) {
-        return new StoreView(id, liveness, "", true, false, successor, false);
+        return new StoreView(id, liveness, "", true, false, successor, false, new DiskUsage(0, 0));
     }
 
     private static StoreView decommissioning(long id) {
-        return new StoreView(id, Liveness.UP, "", true, true, 0, false);
+        return new StoreView(id, Liveness.UP, "", true, true, 0, false, new DiskUsage(0, 0));
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.pd.server;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TimeSource;
 import java.io.IOException;
@@ -25,7 +26,7 @@ final class PdProcessMain {
                 PlacementDriverServer.start(
                         new HostAndPort("127.0.0.1", Integer.parseInt(args[1])),
                         Path.of(args[0]),
-                        options,
+                        PdOptions.defaults().withEnvironment(options),
                         failure -> {})) {
             System.out.println(server.address().port());
             while (System.in.read() >= 0) {

@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -63,7 +64,7 @@ class PlacementDriverServerTest {
     void start() {
         server =
                 PlacementDriverServer.start(
-                        ANY, directory.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
+                        ANY, directory.resolve("pd"), PdOptions.defaults(), failure -> {});
         channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
                         .usePlaintext()
@@ -375,7 +376,7 @@ class PlacementDriverServerTest {
         Path other = directory.resolve("other");
         assertThatThrownBy(() ->
                         PlacementDriverServer.start(
-                                server.address(), other, ServerEnvironment.DEFAULT, failure -> {}))
+                                server.address(), other, PdOptions.defaults(), failure -> {}))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on %s: the address is already in use", server.address());
         SingleMember.open(other, ServerEnvironment.DEFAULT).close();

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.common.collect.Lists;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.driver.Requests;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -54,8 +55,11 @@ class RegionScaleTest {
                 PlacementDriverServer.start(
                         new HostAndPort("127.0.0.1", 0),
                         directory,
-                        ServerEnvironment.DEFAULT.withClock(
-                                new TimeSource(System::currentTimeMillis, nanos::get)),
+                        PdOptions.defaults()
+                                .withEnvironment(
+                                        ServerEnvironment.DEFAULT.withClock(
+                                                new TimeSource(
+                                                        System::currentTimeMillis, nanos::get))),
                         unused -> {});
         channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())

@@ -150,7 +150,7 @@ final class RecoveryPlannerTest {
     void rejectsAnUnresponsiveStoreThatIsNotListed() {
         report(replica(1, 7, 50));
         assertThatThrownBy(() -> plan(3L))
-                .isInstanceOf(PlacementDriverException.RecoveryRejected.class)
+                .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                 .hasMessageContaining("store 2 has a replica of region 1 and does not respond");
     }
 

@@ -6,11 +6,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
@@ -84,7 +86,11 @@ class RegionStateMachineTest {
         return new RegionStateMachine(
                 engine,
                 new KvStateMachine(
-                        engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null),
+                        engine.replicas(),
+                        REGION,
+                        new RegionBounds(1, KeyRange.ALL),
+                        null,
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes())),
                 new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),

@@ -31,6 +31,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.testlog.TestSeed;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
@@ -400,7 +401,7 @@ class WatchHandlerTest {
 
         Map<String, Long> stored = new TreeMap<>();
         node.engine()
-                .scanVersioned(KeyRange.ALL, 1_000, Long.MAX_VALUE)
+                .scanVersioned(new RangeScan(KeyRange.ALL, 1_000, Long.MAX_VALUE))
                 .entries()
                 .forEach(entry -> stored.put(entry.key().utf8(), entry.version()));
         assertThat(state).isEqualTo(stored);

@@ -13,6 +13,7 @@ import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.cluster.LocalCluster;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.DeleteRangeRequest;
@@ -20,7 +21,6 @@ import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -61,7 +61,7 @@ class RemoteSnapshotTest extends SnapshotContract {
                 PlacementDriverServer.start(
                         LocalCluster.newAddress(),
                         directory.resolve("pd"),
-                        ServerEnvironment.DEFAULT,
+                        PdOptions.defaults(),
                         failures::add);
         IntStream.range(0, 3)
                 .mapToObj(i ->

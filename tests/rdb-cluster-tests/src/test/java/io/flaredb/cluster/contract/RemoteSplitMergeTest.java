@@ -14,6 +14,7 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.cluster.LocalCluster;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.DeleteRangeRequest;
@@ -22,7 +23,6 @@ import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
@@ -61,10 +61,7 @@ class RemoteSplitMergeTest extends SplitMergeContract {
         this.directory = directory;
         pd =
                 PlacementDriverServer.start(
-                        ANY_PORT,
-                        directory.resolve("pd"),
-                        ServerEnvironment.DEFAULT,
-                        failures::add);
+                        ANY_PORT, directory.resolve("pd"), PdOptions.defaults(), failures::add);
         stores = new ArrayList<>(IntStream.range(0, 4).mapToObj(this::startStore).toList());
         stores.forEach(CompletableFuture::join);
         db = FlareDb.connect(pd.address().toString(), LocalCluster.CLIENT_OPTIONS);

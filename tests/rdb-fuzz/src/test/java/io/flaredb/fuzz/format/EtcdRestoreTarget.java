@@ -3,6 +3,7 @@ package io.flaredb.fuzz.format;
 import com.google.protobuf.TextFormat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -15,6 +16,7 @@ import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -109,7 +111,8 @@ public final class EtcdRestoreTarget implements FuzzTarget, KvStateMachine.Admin
                             engine.replicas(),
                             new RegionId(1),
                             new RegionBounds(1, KeyRange.ALL),
-                            null);
+                            null,
+                            new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
             index = 0;
             intact = true;
         }

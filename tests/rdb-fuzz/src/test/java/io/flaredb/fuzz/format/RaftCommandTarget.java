@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.fuzz.harness.FuzzHarness;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.apply.KvStateMachine;
@@ -15,6 +16,7 @@ import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.command.SnapshotHandle;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -134,7 +136,8 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                             engine.replicas(),
                             new RegionId(1),
                             new RegionBounds(1, KeyRange.ALL),
-                            null);
+                            null,
+                            new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
             index = 0;
         }
     }

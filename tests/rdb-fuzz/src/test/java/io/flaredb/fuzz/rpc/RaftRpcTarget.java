@@ -14,6 +14,7 @@ import io.flaredb.proto.raft.FrameType;
 import io.flaredb.proto.raft.Frames;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.Entry;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
@@ -280,7 +281,11 @@ public final class RaftRpcTarget extends RpcTarget {
             log = engine.replicas().log(REGION);
             RaftOptions options =
                     new RaftOptions(
-                            CLUSTER_ID, 1, RaftTiming.of(RaftTiming.MAX_TIMEOUT), Long.MAX_VALUE);
+                            CLUSTER_ID,
+                            1,
+                            RaftTiming.of(RaftTiming.MAX_TIMEOUT),
+                            Long.MAX_VALUE,
+                            HostRole.STORE);
             host =
                     JRaftHost.open(
                             engine,

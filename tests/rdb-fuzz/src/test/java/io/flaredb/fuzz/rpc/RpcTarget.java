@@ -8,8 +8,8 @@ import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzHarness;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
@@ -170,7 +170,7 @@ abstract class RpcTarget implements FuzzTarget {
             }
         }
         return PlacementDriverServer.start(
-                ANY_PORT, dataDirectory, ServerEnvironment.DEFAULT, FuzzHarness::report);
+                ANY_PORT, dataDirectory, PdOptions.defaults(), FuzzHarness::report);
     }
 
     @Override

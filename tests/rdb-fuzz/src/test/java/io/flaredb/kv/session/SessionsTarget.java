@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzTarget;
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.DataCorruptionException;
@@ -45,7 +46,7 @@ public final class SessionsTarget implements FuzzTarget {
         for (int i = 0; i < results.size(); i++) {
             block.put(i + 1, results.get(i));
         }
-        SessionId session = new SessionId(2, 3);
+        SessionId session = new SessionId(2, 3, ClientRequestId.NO_OWNER);
         List<byte[]> seeds = new ArrayList<>(results);
         seeds.add(
                 FuzzFields.join(

@@ -1,4 +1,6 @@
 package io.flaredb.compare.raft;
+import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.HostRole;
 
 import io.flaredb.compare.load.LoadArguments;
 import io.flaredb.compare.load.LoadClient;
@@ -59,7 +61,7 @@ final class BareRaftNode {
         JRaftHost host =
                 JRaftHost.open(
                         engine,
-                        RaftOptions.defaults(CLUSTER, self),
+                        new RaftOptions(CLUSTER, self, RaftTiming.of(Duration.ofSeconds(1)), 100_000, HostRole.STORE),
                         store -> addresses.get(Math.toIntExact(store - 1)),
                         InsecureChannelCredentials.create(),
                         BareRaftNode::fail);

@@ -1,4 +1,6 @@
 package io.flaredb.compare.micro;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.kv.session.SessionCache;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -50,8 +52,7 @@ public class StorageBench {
         directory = BenchData.newDirectory();
         engine = StorageEngine.open(directory, StorageOptions.defaults());
         machine =
-                new KvStateMachine(
-                        engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null);
+                new KvStateMachine(engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null, new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         for (int key = 0; key < BenchData.KEYS; key++) {
             apply(new Command.RawPut(records.key(key), records.value()));
             swap(key);

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
@@ -65,7 +66,12 @@ final class JRaftDriver implements RaftDriver {
         JRaftHost host =
                 JRaftHost.open(
                         engine,
-                        new RaftOptions(clusterId, id, RaftTiming.of(ELECTION_TIMEOUT), 1_000_000),
+                        new RaftOptions(
+                                clusterId,
+                                id,
+                                RaftTiming.of(ELECTION_TIMEOUT),
+                                1_000_000,
+                                HostRole.STORE),
                         addresses::get,
                         InsecureChannelCredentials.create(),
                         fatal::add);

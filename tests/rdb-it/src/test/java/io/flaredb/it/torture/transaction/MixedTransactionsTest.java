@@ -14,8 +14,8 @@ import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.OperationStats.Kind;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
@@ -58,7 +58,7 @@ class MixedTransactionsTest {
                         PlacementDriverServer.start(
                                 HostAndPort.parse("127.0.0.1:0"),
                                 directory.resolve("pd"),
-                                ServerEnvironment.DEFAULT,
+                                PdOptions.defaults(),
                                 this::crashed);
                 FlareDb db =
                         FlareDb.connect(

@@ -1,4 +1,4 @@
-package io.flaredb.pd.driver;
+package io.flaredb.pd.heartbeat;
 
 import com.google.common.math.LongMath;
 import io.flaredb.bytes.internal.HeartbeatLimits;
@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * Caches what the latest heartbeats report about each region, and derives the region's health from
  * it. Nothing is persisted, because the next heartbeats restore it. Thread-safe.
  */
-final class RegionStatsCache {
+public final class RegionStatsCache {
     /**
      * A follower that reports no leader may itself be cut off. Its report counts only if the leader
      * has been silent for this long, which is more than the default heartbeat interval.
@@ -71,14 +71,14 @@ final class RegionStatsCache {
      *
      * @param timeout how long after a heartbeat a region is considered to have a leader
      */
-    RegionStatsCache(LongSupplier nanoClock, Duration timeout) {
+    public RegionStatsCache(LongSupplier nanoClock, Duration timeout) {
         this.nanoClock = nanoClock;
         this.timeoutNanos = timeout.toNanos();
         this.createdNanos = nanoClock.getAsLong();
     }
 
     /** Records a heartbeat from the region's current leader. */
-    void update(RegionHeartbeatRequest heartbeat, TrafficRates rates) {
+    public void update(RegionHeartbeatRequest heartbeat, TrafficRates rates) {
         LeaderReport last = byRegion.get(heartbeat.getRegion().getId());
         Size size = last == null ? Size.UNKNOWN : last.size();
         if (!heartbeat.getSizeUnknown()) {
@@ -108,7 +108,7 @@ final class RegionStatsCache {
                 + (1 - kept) * (rates.getReadsPerSecond() + rates.getWritesPerSecond());
     }
 
-    RegionLoad loadOf(Region region) {
+    public RegionLoad loadOf(Region region) {
         LeaderReport report = byRegion.get(region.getId());
         return report == null
                 ? new RegionLoad(0, false, 0)
@@ -122,7 +122,7 @@ final class RegionStatsCache {
      * Counts a source's data as its target's until that is measured. Otherwise their stores would
      * seem emptier, and receive replicas.
      */
-    void merge(long sourceId, long targetId) {
+    public void merge(long sourceId, long targetId) {
         LeaderReport source = byRegion.remove(sourceId);
         if (source != null) {
             byRegion.computeIfPresent(targetId, (unused, target) -> target.plus(source.size()));
@@ -130,7 +130,7 @@ final class RegionStatsCache {
     }
 
     /** Records a heartbeat from a registered store. */
-    void update(StoreHeartbeatRequest heartbeat) {
+    public void update(StoreHeartbeatRequest heartbeat) {
         byStore.put(
                 heartbeat.getStoreId(),
                 new StoreReport(
@@ -140,25 +140,25 @@ final class RegionStatsCache {
     }
 
     /** Returns whether the region's leader has sent a heartbeat within the timeout. */
-    boolean hasLeader(long regionId) {
+    public boolean hasLeader(long regionId) {
         LeaderReport report = byRegion.get(regionId);
         return report != null && nanoClock.getAsLong() - report.nanos() <= timeoutNanos;
     }
 
     /** Returns whether the region has a leader that reports no change in progress. */
-    boolean isUnchanging(long regionId) {
+    public boolean isUnchanging(long regionId) {
         LeaderReport report = byRegion.get(regionId);
         return report != null && !report.changeRunning() && hasLeader(regionId);
     }
 
     /** Returns the applied index of the region's latest heartbeat, or 0 if there was none. */
-    long appliedIndex(long regionId) {
+    public long appliedIndex(long regionId) {
         LeaderReport report = byRegion.get(regionId);
         return report == null ? 0 : report.appliedIndex();
     }
 
     /** Returns the IDs of the peers that did not respond to the leader at its last heartbeat. */
-    Set<Long> unresponsivePeerIds(long regionId) {
+    public Set<Long> unresponsivePeerIds(long regionId) {
         LeaderReport report = byRegion.get(regionId);
         return report == null ? Set.of() : report.unresponsivePeerIds();
     }
@@ -169,7 +169,7 @@ final class RegionStatsCache {
      *
      * @param replicas the configured number of replicas
      */
-    void addTo(RegionRoute.Builder route, int replicas) {
+    public void addTo(RegionRoute.Builder route, int replicas) {
         LeaderReport report = byRegion.get(route.getRegion().getId());
         if (report != null) {
             route.setAppliedIndex(report.appliedIndex())

@@ -1,4 +1,4 @@
-package io.flaredb.pd.driver;
+package io.flaredb.pd.heartbeat;
 
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -18,7 +18,7 @@ import java.util.concurrent.ConcurrentHashMap;
  * were not persisted. A new instance waits for the full down time before it reports a store as
  * down. Thread-safe.
  */
-final class StoreMonitor {
+public final class StoreMonitor {
     private record Heartbeat(StoreStats stats, long millis) {}
 
     private final HeartbeatTracker liveness;
@@ -32,7 +32,7 @@ final class StoreMonitor {
      * @param timeout the time after which a store is disconnected, unless that would leave less
      *     than half of the down time
      */
-    StoreMonitor(HeartbeatTracker liveness, Duration timeout, Duration maxStoreDownTime) {
+    public StoreMonitor(HeartbeatTracker liveness, Duration timeout, Duration maxStoreDownTime) {
         this.liveness = liveness;
         this.downNanos = maxStoreDownTime.toNanos();
         this.disconnectedNanos =
@@ -40,7 +40,7 @@ final class StoreMonitor {
                         downNanos / 2, PdOptions.MIN_STORE_DOWN_TIME.toNanos(), timeout.toNanos());
     }
 
-    StoreState stateOf(long storeId) {
+    public StoreState stateOf(long storeId) {
         if (liveness.isUp(storeId, disconnectedNanos)) {
             return StoreState.STORE_STATE_UP;
         }
@@ -50,11 +50,11 @@ final class StoreMonitor {
     }
 
     /** Returns whether a store is disconnected for another reason than the start of this term. */
-    boolean hasMissedHeartbeats(long storeId) {
+    public boolean hasMissedHeartbeats(long storeId) {
         return unresponsiveNanos(storeId) > disconnectedNanos;
     }
 
-    long unresponsiveNanos(long storeId) {
+    public long unresponsiveNanos(long storeId) {
         return liveness.unresponsiveNanos(storeId);
     }
 
@@ -63,7 +63,7 @@ final class StoreMonitor {
      * store, the store's ability to write, its impairment, its inconsistencies, its services or its
      * version has changed.
      */
-    List<RawEntry> decideHeartbeat(
+    public List<RawEntry> decideHeartbeat(
             StoreRecord store, StoreHeartbeatRequest heartbeat, long nowMillis) {
         StoreStats stats = heartbeat.getStats();
         latest.put(store.id(), new Heartbeat(stats, nowMillis));
@@ -87,7 +87,7 @@ final class StoreMonitor {
     }
 
     /** Returns a stored record with the time and statistics of the store's latest heartbeat. */
-    StoreRecord withLatestHeartbeat(StoreRecord store) {
+    public StoreRecord withLatestHeartbeat(StoreRecord store) {
         Heartbeat heartbeat = latest.get(store.id());
         return heartbeat == null
                 ? store
@@ -95,11 +95,11 @@ final class StoreMonitor {
     }
 
     /** Discards the cached heartbeat of a store that has registered again or was removed. */
-    void forget(long storeId) {
+    public void forget(long storeId) {
         latest.remove(storeId);
     }
 
-    StoreStatus.Builder status(StoreRecord stored) {
+    public StoreStatus.Builder status(StoreRecord stored) {
         StoreRecord store = withLatestHeartbeat(stored);
         // The incarnation proves a store's identity, so it must stay secret.
         StoreStatus.Builder status =

@@ -1,4 +1,4 @@
-package io.flaredb.pd.driver;
+package io.flaredb.pd.heartbeat;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
@@ -17,7 +17,7 @@ import java.util.function.LongSupplier;
  *
  * <p>Thread-safe.
  */
-final class HeartbeatTracker {
+public final class HeartbeatTracker {
     private final LongSupplier nanoClock;
     private final long timeoutNanos;
     private final Map<Long, Long> lastHeartbeatNanos = new ConcurrentHashMap<>();
@@ -28,19 +28,19 @@ final class HeartbeatTracker {
     @GuardedBy("this")
     private long activeSinceNanos; // the start of the current period of uninterrupted activity
 
-    HeartbeatTracker(LongSupplier nanoClock, Duration timeout) {
+    public HeartbeatTracker(LongSupplier nanoClock, Duration timeout) {
         this.nanoClock = nanoClock;
         this.timeoutNanos = timeout.toNanos();
         this.lastActiveNanos = nanoClock.getAsLong();
         this.activeSinceNanos = lastActiveNanos;
     }
 
-    void recordHeartbeat(long storeId) {
+    public void recordHeartbeat(long storeId) {
         lastHeartbeatNanos.put(storeId, nanoClock.getAsLong());
         markActive();
     }
 
-    void forget(long storeId) {
+    public void forget(long storeId) {
         lastHeartbeatNanos.remove(storeId);
     }
 
@@ -57,7 +57,7 @@ final class HeartbeatTracker {
     }
 
     /** Returns whether the store has sent a heartbeat within the timeout. */
-    boolean isUp(long storeId) {
+    public boolean isUp(long storeId) {
         Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
         return lastHeartbeat != null && !hasTimedOut(lastHeartbeat);
     }
@@ -66,7 +66,7 @@ final class HeartbeatTracker {
      * Returns whether the store has missed heartbeats for the entire timeout while this process was
      * active.
      */
-    boolean isDown(long storeId) {
+    public boolean isDown(long storeId) {
         long activeSince = markActive();
         Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
         return hasTimedOut(activeSince) && (lastHeartbeat == null || hasTimedOut(lastHeartbeat));
@@ -76,7 +76,7 @@ final class HeartbeatTracker {
      * Returns the time since the store's last heartbeat, or since this process last became active
      * if that is shorter. This call does not count as activity, so a timer may make it.
      */
-    synchronized long unresponsiveNanos(long storeId) {
+    public synchronized long unresponsiveNanos(long storeId) {
         long now = nanoClock.getAsLong();
         return Math.min(
                 now - activeSinceNanos,
@@ -84,7 +84,7 @@ final class HeartbeatTracker {
     }
 
     /** Returns whether the store has sent a heartbeat within a time other than the timeout. */
-    boolean isUp(long storeId, long withinNanos) {
+    public boolean isUp(long storeId, long withinNanos) {
         Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
         return lastHeartbeat != null && nanoClock.getAsLong() - lastHeartbeat <= withinNanos;
     }
