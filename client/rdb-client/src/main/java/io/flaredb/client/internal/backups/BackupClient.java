@@ -117,7 +117,7 @@ public final class BackupClient implements Backups {
     private long highestVersion() {
         return UnsignedLongs.max(
                 cluster.regions().stream()
-                        .mapToLong(BackupRpcs.RegionState::highestVersion)
+                        .mapToLong(region -> region.response().getHighestVersion())
                         .toArray());
     }
 

@@ -15,6 +15,7 @@ import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.kv.ExportExtensionsRequest;
 import io.flaredb.proto.kv.ExportExtensionsResponse;
 import io.flaredb.proto.kv.GetRestoreStateRequest;
+import io.flaredb.proto.kv.GetRestoreStateResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RestoreRegionRequest;
 import io.flaredb.proto.kv.RestoreStatus;
@@ -29,14 +30,13 @@ import org.jspecify.annotations.Nullable;
 /** Sends the requests of a backup or restore. Each has the client's timeout. Thread-safe. */
 record BackupRpcs(AdminCalls calls) {
     /** A region and its response to GetRestoreState. */
-    record RegionState(
-            KeyRange range,
-            RestoreStatus status,
-            boolean hasData,
-            long highestVersion,
-            List<String> extensions) {
+    record RegionState(KeyRange range, GetRestoreStateResponse response) {
+        RestoreStatus status() {
+            return response.getStatus();
+        }
+
         boolean isIn(RestoreStatus.Phase phase) {
-            return status.getPhase() == phase;
+            return status().getPhase() == phase;
         }
     }
 
@@ -63,13 +63,7 @@ record BackupRpcs(AdminCalls calls) {
                                         GetRestoreStateRequest.newBuilder()
                                                 .setContext(region.context())
                                                 .build(),
-                                (region, state) ->
-                                        new RegionState(
-                                                region.range(),
-                                                state.getStatus(),
-                                                state.getHasData(),
-                                                state.getHighestVersion(),
-                                                state.getExtensionsList()),
+                                (region, state) -> new RegionState(region.range(), state),
                                 deadline));
     }
 

@@ -84,7 +84,8 @@ final class RestoreAttempt {
     private void requireExtensions(List<RegionState> regions) {
         for (BackupNamespace each : manifest.getNamespacesList()) {
             if (!regions.stream()
-                    .allMatch(region -> region.extensions().contains(each.getType()))) {
+                    .allMatch(region ->
+                            region.response().getExtensionsList().contains(each.getType()))) {
                 throw new RequestRejectedException(
                         "the backup has the %s, which this store cannot hold; restore it into a cluster that the flaredb command runs"
                                 .formatted(Namespace.of(each.getType(), each.getName())));
@@ -202,7 +203,9 @@ final class RestoreAttempt {
 
     /** If the cluster holds data, reopens the regions that any attempt has closed, and throws. */
     private void requireEmpty(List<RegionState> regions) {
-        if (regions.stream().noneMatch(region -> region.hasData() && !region.isIn(Phase.LOADING))) {
+        if (regions.stream()
+                .noneMatch(
+                        region -> region.response().getHasData() && !region.isIn(Phase.LOADING))) {
             return;
         }
         for (RegionState region : regions) {

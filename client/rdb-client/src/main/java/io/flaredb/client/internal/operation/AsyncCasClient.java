@@ -46,7 +46,6 @@ import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -84,40 +83,48 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
     @Override
     public CompletableFuture<CasResult> put(
             Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
+        var write = swap(key, expectedVersion, value, expiry, /* wantCurrentValue= */ true);
+        return start(
+                "cas_put", key, value, expiry, deadline -> writeConditionally(write, deadline));
+    }
+
+    /** Validates and starts a write of one key. A write without a value passes an empty one. */
+    private <T> CompletableFuture<T> start(
+            String name,
+            Bytes key,
+            Bytes value,
+            Expiry expiry,
+            Function<Deadline, CompletableFuture<T>> write) {
         return runner.startWrite(
-                "cas_put",
+                name,
                 Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
                     ArgumentValidator.checkExpiry(expiry);
-                    return writeConditionally(
-                            KvMethod.COMPARE_AND_SWAP,
-                            key,
-                            (region, id) ->
-                                    swapRequest(region, id, key, expectedVersion, value, expiry)
-                                            .setWantCurrentValue(true)
-                                            .build(),
-                            deadline);
+                    return write.apply(deadline);
                 });
     }
 
-    private static CompareAndSwapRequest.Builder swapRequest(
-            RegionRef region,
-            RequestId id,
-            Bytes key,
-            long expectedVersion,
-            Bytes value,
-            Expiry expiry) {
-        var request =
-                CompareAndSwapRequest.newBuilder()
-                        .setContext(region.context())
-                        .setRequestId(id)
-                        .setKey(toProto(key))
-                        .setExpectedVersion(expectedVersion)
-                        .setValue(toProto(value));
-        ExpiryMapper.ifChange(expiry, request::setExpiry);
-        return request;
+    private static KvWrite<?, ?, CasResult> swap(
+            Bytes key, long expectedVersion, Bytes value, Expiry expiry, boolean wantCurrentValue) {
+        return KvWrite.ofKey(
+                KvMethod.COMPARE_AND_SWAP,
+                key,
+                (region, id) -> {
+                    var request =
+                            CompareAndSwapRequest.newBuilder()
+                                    .setContext(region.context())
+                                    .setRequestId(id)
+                                    .setKey(toProto(key))
+                                    .setExpectedVersion(expectedVersion)
+                                    .setValue(toProto(value))
+                                    .setWantCurrentValue(wantCurrentValue);
+                    ExpiryMapper.ifChange(expiry, request::setExpiry);
+                    return request.build();
+                },
+                KvMessageMapper::toResult,
+                WriteOutcome.Swap::new);
     }
 
     private static CasPutRequest putRequest(
@@ -146,42 +153,27 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
 
     @Override
     public CompletableFuture<Long> put(Bytes key, Bytes value, Expiry expiry) {
-        return runner.startWrite(
-                "cas_put",
-                Predicate.isEqual(key),
-                deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    ArgumentValidator.checkValue(value);
-                    ArgumentValidator.checkExpiry(expiry);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.CAS_PUT,
-                                    List.of(key),
-                                    (region, id) -> putRequest(region, id, key, value, expiry),
-                                    KvMessageMapper::toVersion,
-                                    WriteOutcomes::swapped),
-                            deadline);
-                });
+        var write =
+                KvWrite.ofKey(
+                        KvMethod.CAS_PUT,
+                        key,
+                        (region, id) -> putRequest(region, id, key, value, expiry),
+                        KvMessageMapper::toVersion,
+                        WriteOutcomes::swapped);
+        return start("cas_put", key, value, expiry, deadline -> kv.write(write, deadline));
     }
 
     @Override
     public CompletableFuture<IncrementResult> increment(Bytes key, long delta, Expiry expiry) {
-        return runner.startWrite(
-                "cas_increment",
-                Predicate.isEqual(key),
-                deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    ArgumentValidator.checkExpiry(expiry);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.CAS_INCREMENT,
-                                    List.of(key),
-                                    (region, id) ->
-                                            incrementRequest(region, id, key, delta, expiry),
-                                    response -> KvMessageMapper.toResult(key, delta, response),
-                                    WriteOutcome.Increment::new),
-                            deadline);
-                });
+        var write =
+                KvWrite.ofKey(
+                        KvMethod.CAS_INCREMENT,
+                        key,
+                        (region, id) -> incrementRequest(region, id, key, delta, expiry),
+                        response -> KvMessageMapper.toResult(key, delta, response),
+                        WriteOutcome.Increment::new);
+        return start(
+                "cas_increment", key, Bytes.EMPTY, expiry, deadline -> kv.write(write, deadline));
     }
 
     @Override
@@ -221,21 +213,18 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
 
     @Override
     public CompletableFuture<CasResult> delete(Bytes key, long expectedVersion) {
-        return runner.startWrite(
-                "cas_delete",
-                Predicate.isEqual(key),
-                deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    return writeConditionally(
-                            KvMethod.COMPARE_AND_DELETE,
-                            key,
-                            (region, id) ->
-                                    deleteRequest(region, id, key)
-                                            .setExpectedVersion(expectedVersion)
-                                            .setWantCurrentValue(true)
-                                            .build(),
-                            deadline);
-                });
+        KvWrite<?, ?, CasResult> write =
+                KvWrite.ofKey(
+                        KvMethod.COMPARE_AND_DELETE,
+                        key,
+                        (region, id) ->
+                                deleteRequest(region, id, key)
+                                        .setExpectedVersion(expectedVersion)
+                                        .setWantCurrentValue(true)
+                                        .build(),
+                        KvMessageMapper::toResult,
+                        WriteOutcome.Swap::new);
+        return startDelete(key, deadline -> writeConditionally(write, deadline));
     }
 
     private static CompareAndDeleteRequest.Builder deleteRequest(
@@ -248,42 +237,31 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
 
     @Override
     public CompletableFuture<Boolean> delete(Bytes key) {
-        return runner.startWrite(
-                "cas_delete",
-                Predicate.isEqual(key),
-                deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.COMPARE_AND_DELETE,
-                                    List.of(key),
-                                    (region, id) ->
-                                            deleteRequest(region, id, key)
-                                                    .setAnyVersion(true)
-                                                    .build(),
-                                    response -> toVersionIfPresent(response).isPresent(),
-                                    WriteOutcomes::deleted),
-                            deadline);
-                });
+        var write =
+                KvWrite.ofKey(
+                        KvMethod.COMPARE_AND_DELETE,
+                        key,
+                        (region, id) -> deleteRequest(region, id, key).setAnyVersion(true).build(),
+                        response -> toVersionIfPresent(response).isPresent(),
+                        WriteOutcomes::deleted);
+        return startDelete(key, deadline -> kv.write(write, deadline));
+    }
+
+    private <T> CompletableFuture<T> startDelete(
+            Bytes key, Function<Deadline, CompletableFuture<T>> write) {
+        return start("cas_delete", key, Bytes.EMPTY, Expiry.keep(), write);
     }
 
     @Override
     public CompletableFuture<OptionalLong> expire(Bytes key, Expiry expiry) {
-        return runner.startWrite(
-                "cas_expire",
-                Predicate.isEqual(key),
-                deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    ArgumentValidator.checkExpiry(expiry);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.CAS_EXPIRE,
-                                    List.of(key),
-                                    (region, id) -> expireRequest(region, id, key, expiry),
-                                    AsyncCasClient::toVersionIfPresent,
-                                    WriteOutcomes::swappedIfPresent),
-                            deadline);
-                });
+        var write =
+                KvWrite.ofKey(
+                        KvMethod.CAS_EXPIRE,
+                        key,
+                        (region, id) -> expireRequest(region, id, key, expiry),
+                        AsyncCasClient::toVersionIfPresent,
+                        WriteOutcomes::swappedIfPresent);
+        return start("cas_expire", key, Bytes.EMPTY, expiry, deadline -> kv.write(write, deadline));
     }
 
     private static CasExpireRequest expireRequest(
@@ -308,18 +286,8 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
      * value in the response to a duplicate request and when it is short of memory. A conflict
      * changes nothing, so the write is then issued again with a new request ID.
      */
-    private <Q> CompletableFuture<CasResult> writeConditionally(
-            KvMethod<Q, CompareAndSwapResponse> method,
-            Bytes key,
-            BiFunction<RegionRef, RequestId, Q> request,
-            Deadline deadline) {
-        KvWrite<Q, CompareAndSwapResponse, CasResult> write =
-                new KvWrite<>(
-                        method,
-                        List.of(key),
-                        request,
-                        KvMessageMapper::toResult,
-                        WriteOutcome.Swap::new);
+    private CompletableFuture<CasResult> writeConditionally(
+            KvWrite<?, ?, CasResult> write, Deadline deadline) {
         return kv.write(write, deadline)
                 .thenCompose(result ->
                         isValueOmitted(result)
@@ -378,12 +346,12 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
     /** Starts an update whose function runs on the given executor. */
     public CompletableFuture<VersionedValue> update(
             Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry, Executor executor) {
-        return runner.startWrite(
+        return start(
                 "cas_update",
-                Predicate.isEqual(key),
+                key,
+                Bytes.EMPTY,
+                expiry,
                 deadline -> {
-                    ArgumentValidator.checkKey(key);
-                    ArgumentValidator.checkExpiry(expiry);
                     RetriedFunction function = runner.newFunction(key);
                     return updates.run(
                                     new UpdateAccess(expiry),
@@ -484,16 +452,8 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 Deadline deadline) {
             KvSender sender =
                     priority == null ? kv : ContextSender.withPriority(kv, () -> priority);
-            return sender.write(
-                    new KvWrite<>(
-                            KvMethod.COMPARE_AND_SWAP,
-                            List.of(key),
-                            (region, id) ->
-                                    swapRequest(region, id, key, expectedVersion, value, expiry)
-                                            .build(),
-                            KvMessageMapper::toResult,
-                            WriteOutcome.Swap::new),
-                    deadline);
+            var write = swap(key, expectedVersion, value, expiry, /* wantCurrentValue= */ false);
+            return sender.write(write, deadline);
         }
 
         @Override

@@ -35,6 +35,16 @@ public record KvWrite<Q, R, T extends @Nullable Object>(
         return new KvWrite<>(method, keys, request, response -> null, WriteOutcomes::written);
     }
 
+    /** Describes a write of one key, which may not have been validated yet. */
+    public static <Q, R, T> KvWrite<Q, R, T> ofKey(
+            KvMethod<Q, R> method,
+            Bytes key,
+            BiFunction<RegionRef, RequestId, Q> request,
+            Function<R, T> result,
+            Function<T, WriteOutcome> outcome) {
+        return new KvWrite<>(method, Collections.singletonList(key), request, result, outcome);
+    }
+
     /** Returns the key that selects the region. */
     public Bytes routingKey() {
         return keys.size() == 1 ? keys.get(0) : Collections.min(keys);
