@@ -10,6 +10,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.RegionChecksum;
@@ -81,7 +82,8 @@ public abstract class StateMachineFixture {
 
     protected CommandResult swap(String key, long expectedVersion, String value) {
         return apply(
-                new Command.CompareAndSwap(Bytes.utf8(key), expectedVersion, Bytes.utf8(value)));
+                new Command.CompareAndSwap(
+                        Bytes.utf8(key), expectedVersion, Bytes.utf8(value), ExpiryChange.KEEP));
     }
 
     protected static CommandResult conflict(long version, String value) {

@@ -7,7 +7,6 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.lease.LeaseExecutor;
-import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
@@ -21,7 +20,6 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
-import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
@@ -136,37 +134,9 @@ public final class ApplyBatch implements AutoCloseable {
         }
     }
 
-    /** Applies a timestamp. The region time never decreases. */
-    void advanceRegionTime(long regionTimeMillis) {
-        storage.raise(RegionVariable.REGION_TIME, regionTimeMillis);
-    }
-
-    /** Executes {@link RaftCommand.MarkWatched}. Changes are collected from the next batch on. */
-    void markWatched() {
-        storage.raise(RegionVariable.WATCHED, 1);
-    }
-
-    /** Executes {@link RaftCommand.ChangeRange}, which must be the last entry of the batch. */
-    void changeRange(RegionBounds next) {
-        storage.advanceBounds(next);
-    }
-
-    /**
-     * Executes {@link RaftCommand.InheritDeadlineOffsets}, which must be the last entry of the
-     * batch.
-     */
-    void setDeadlineOffsets(DeadlineOffsets offsets) {
-        storage.setDeadlineOffsets(offsets);
-    }
-
     /** Returns the executor for a batch whose only entry is a {@link RaftCommand.RangeChange}. */
     RangeChangeExecutor rangeChanges(ReplicaStorage replicas, RegionId region) {
         return new RangeChangeExecutor(replicas, region, storage, sessions, transactions, observer);
-    }
-
-    /** Executes the replicated part of {@link RaftCommand.Cut}. */
-    void raiseCutTimestamp(long timestamp) {
-        storage.raise(RegionVariable.CUT_TIMESTAMP, timestamp);
     }
 
     /**
@@ -179,12 +149,9 @@ public final class ApplyBatch implements AutoCloseable {
                 || (delta != null && delta.addedHeapBytes() >= MAX_SESSION_BYTES);
     }
 
-    void limitConflictValues(ConflictValueBudget budget) {
-        storage.limitConflictValues(budget::tryReserve);
-    }
-
-    RestorePhase restorePhase() {
-        return RestorePhase.of(storage);
+    /** Returns the underlying batch, for the entries that change only the region's apply state. */
+    StorageBatch storage() {
+        return storage;
     }
 
     private boolean isWatched() {

@@ -16,7 +16,9 @@ import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
+import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.snapshot.Canonicalizer;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -251,14 +253,15 @@ public final class KvStateMachine {
             List<ApplyResult> results) {
         RegionBounds bounds = bounds();
         try (ApplyBatch batch = newBatch()) {
-            batch.limitConflictValues(budget);
+            StorageBatch state = batch.storage();
+            state.limitConflictValues(budget::tryReserve);
             // Readers must see that a restore has closed the region before they can see its data.
-            RestorePhase phase = batch.restorePhase();
-            while (entries.hasNext() && batch.restorePhase() == phase && !batch.isFull()) {
+            RestorePhase phase = RestorePhase.of(state);
+            while (entries.hasNext() && RestorePhase.of(state) == phase && !batch.isFull()) {
                 CommittedEntry entry = entries.next();
                 RaftCommand unstamped = entry.command();
                 if (unstamped instanceof RaftCommand.Stamped stamped) {
-                    batch.advanceRegionTime(stamped.timeMillis());
+                    state.raise(RegionVariable.REGION_TIME, stamped.timeMillis());
                     unstamped = stamped.command();
                 }
                 if (!unstamped.isValidIn(bounds)) {
@@ -289,7 +292,7 @@ public final class KvStateMachine {
                     case RaftCommand.PinCommand command -> {
                         batch.beginEntry(entry.index());
                         if (command instanceof RaftCommand.Cut) {
-                            batch.raiseCutTimestamp(command.timestamp());
+                            state.raise(RegionVariable.CUT_TIMESTAMP, command.timestamp());
                         }
                         batch.commit();
                         admin.updatePins(command, entry.index());
@@ -297,7 +300,7 @@ public final class KvStateMachine {
                         return;
                     }
                     case RaftCommand.MarkWatched() -> {
-                        batch.beginEntry(entry.index()).markWatched();
+                        batch.beginEntry(entry.index()).storage().raise(RegionVariable.WATCHED, 1);
                         results.add(DONE);
                         // Every replica must report the changes from the next entry on.
                         batch.commit();
@@ -316,7 +319,7 @@ public final class KvStateMachine {
                         return;
                     }
                     case RaftCommand.ChangeRange(RegionBounds next) -> {
-                        batch.beginEntry(entry.index()).changeRange(next);
+                        batch.beginEntry(entry.index()).storage().advanceBounds(next);
                         batch.commit();
                         leaseCounts.invalidate();
                         admin.onRangeChanged();
@@ -324,7 +327,7 @@ public final class KvStateMachine {
                         return;
                     }
                     case RaftCommand.InheritDeadlineOffsets(var offsets) -> {
-                        batch.beginEntry(entry.index()).setDeadlineOffsets(offsets);
+                        batch.beginEntry(entry.index()).storage().setDeadlineOffsets(offsets);
                         batch.commit();
                         results.add(DONE);
                         return;

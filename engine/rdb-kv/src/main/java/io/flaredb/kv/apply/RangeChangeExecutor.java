@@ -21,7 +21,6 @@ import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
-import java.nio.ByteBuffer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -79,10 +78,7 @@ record RangeChangeExecutor(
     private void copy(ColumnFamily family, RegionId child) {
         WriteSet writes = new WriteSet();
         for (RawEntry entry : storage.readRegionState(family, region, Stream::toList)) {
-            byte[] key =
-                    ByteBuffer.wrap(entry.key().unsafeArray().clone())
-                            .putLong(child.value())
-                            .array();
+            byte[] key = child.replaceIn(entry.key());
             writes.add(new Mutation(family, Bytes.wrap(key), entry.value().unsafeArray()));
         }
         batch.writeRegionState(writes);

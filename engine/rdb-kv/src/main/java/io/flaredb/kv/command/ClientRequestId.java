@@ -22,12 +22,6 @@ public record ClientRequestId(
      */
     public static final long MAX_SESSION_START_MILLIS = 1L << 62;
 
-    /** Creates the ID of a write whose session has no owner. */
-    public ClientRequestId(
-            long clientId, long sessionStartMillis, long sequence, long lowestInFlight) {
-        this(clientId, sessionStartMillis, sequence, lowestInFlight, NO_OWNER);
-    }
-
     public ClientRequestId {
         if (sequence < 1) {
             throw new IllegalArgumentException(

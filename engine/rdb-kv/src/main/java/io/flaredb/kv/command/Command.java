@@ -169,36 +169,21 @@ public sealed interface Command {
      * Writes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
      * the new version.
      */
-    record CasPut(Bytes key, Bytes value, ExpiryChange expiry) implements CasWrite {
-        /** Creates a write that keeps the key's expiry. */
-        public CasPut(Bytes key, Bytes value) {
-            this(key, value, ExpiryChange.KEEP);
-        }
-    }
+    record CasPut(Bytes key, Bytes value, ExpiryChange expiry) implements CasWrite {}
 
     /**
      * Adds a number to the decimal value of a CAS key. An absent key counts as 0. The result is
      * {@link CommandResult.Incremented}, {@link CommandResult.NotAnInteger} or {@link
      * CommandResult.Overflow}.
      */
-    record CasIncrement(Bytes key, long delta, ExpiryChange expiry) implements CasWrite {
-        /** Creates a write that keeps the key's expiry. */
-        public CasIncrement(Bytes key, long delta) {
-            this(key, delta, ExpiryChange.KEEP);
-        }
-    }
+    record CasIncrement(Bytes key, long delta, ExpiryChange expiry) implements CasWrite {}
 
     /**
      * Writes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
      * with the new version, or {@link CommandResult.Conflict}.
      */
     record CompareAndSwap(Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry)
-            implements CasWrite {
-        /** Creates a write that keeps the key's expiry. */
-        public CompareAndSwap(Bytes key, long expectedVersion, Bytes value) {
-            this(key, expectedVersion, value, ExpiryChange.KEEP);
-        }
-    }
+            implements CasWrite {}
 
     /**
      * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}

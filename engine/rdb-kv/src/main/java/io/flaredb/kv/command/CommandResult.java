@@ -48,14 +48,14 @@ public sealed interface CommandResult {
      *
      * @param version the key's new version
      */
-    record Swapped(long version) implements CommandResult {}
+    record Swapped(long version) implements SwapResult {}
 
     /**
      * The key did not have the expected version. Nothing changed.
      *
      * @param currentValue null if the key is absent or the value was omitted
      */
-    record Conflict(long currentVersion, @Nullable Bytes currentValue) implements CommandResult {
+    record Conflict(long currentVersion, @Nullable Bytes currentValue) implements SwapResult {
         /** Returns this conflict with its value omitted. */
         public Conflict withoutValue() {
             return new Conflict(currentVersion, null);
@@ -68,20 +68,20 @@ public sealed interface CommandResult {
     }
 
     /** An increment gave the key this version and this signed value. */
-    record Incremented(long version, long value) implements CommandResult {}
+    record Incremented(long version, long value) implements IncrementResult {}
 
     /** An increment found a value that is not a signed 64-bit decimal integer. Nothing changed. */
-    record NotAnInteger() implements CommandResult {}
+    record NotAnInteger() implements IncrementResult {}
 
     /** The sum of an increment does not fit in a signed 64-bit integer. Nothing changed. */
-    record Overflow(long currentValue) implements CommandResult {}
+    record Overflow(long currentValue) implements IncrementResult {}
 
     /**
      * Every key had its expected version, and all steps were executed.
      *
      * @param versions the new version of each step's key
      */
-    record BatchSwapped(List<Long> versions) implements CommandResult {
+    record BatchSwapped(List<Long> versions) implements BatchResult {
         public BatchSwapped {
             versions = List.copyOf(versions);
         }
@@ -92,7 +92,7 @@ public sealed interface CommandResult {
      *
      * @param versions the current version of each step's key
      */
-    record BatchConflict(List<Long> versions) implements CommandResult {
+    record BatchConflict(List<Long> versions) implements BatchResult {
         public BatchConflict {
             versions = List.copyOf(versions);
         }
@@ -104,6 +104,15 @@ public sealed interface CommandResult {
             KeyExpiry.Attached.checkLeaseId(leaseId);
         }
     }
+
+    /** A result of a conditional or unconditional write of one CAS key. */
+    sealed interface SwapResult extends CommandResult {}
+
+    /** A result of a {@link Command.CasIncrement}. */
+    sealed interface IncrementResult extends CommandResult {}
+
+    /** A result of a {@link Command.CasBatch}. */
+    sealed interface BatchResult extends CommandResult {}
 
     /** A result that only a {@link Command.LeaseCommand} can have. */
     sealed interface LeaseResult extends CommandResult {}

@@ -66,12 +66,7 @@ public final class SessionStore {
         storage.scanRegionState(
                 family,
                 family.rangeOf(region, KeyRange.ALL),
-                entry ->
-                        writer.put(
-                                ByteBuffer.wrap(entry.key().unsafeArray().clone())
-                                        .putLong(child.value())
-                                        .array(),
-                                entry.value().unsafeArray()));
+                entry -> writer.put(child.replaceIn(entry.key()), entry.value().unsafeArray()));
         writer.flush();
     }
 

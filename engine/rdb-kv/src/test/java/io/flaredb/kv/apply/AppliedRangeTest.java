@@ -14,6 +14,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.SnapshotFiles;
@@ -62,9 +63,9 @@ final class AppliedRangeTest extends StateMachineFixture {
                                 put(MOVED, KEPT),
                                 new RaftCommand.Batch(List.of(put(KEPT, KEPT), put(MOVED, KEPT))),
                                 new RaftCommand.IdempotentWrite(
-                                        new ClientRequestId(1, 1, 1, 1),
+                                        new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER),
                                         1,
-                                        new Command.CasPut(MOVED, KEPT)),
+                                        new Command.CasPut(MOVED, KEPT, ExpiryChange.KEEP)),
                                 new RaftCommand.Write(
                                         new Command.RawPutAll(List.of(new RawEntry(MOVED, KEPT)))),
                                 new RaftCommand.Write(

@@ -39,7 +39,11 @@ class BoundedApplyTest extends StateMachineFixture {
         assertThat(
                         allocatedBytes(
                                 new RaftCommand.Write(new Command.CasBatch(checks)),
-                                batchOf(KEYS.stream().map(key -> new Command.CasIncrement(key, 1))),
+                                batchOf(
+                                        KEYS.stream()
+                                                .map(key ->
+                                                        new Command.CasIncrement(
+                                                                key, 1, ExpiryChange.KEEP))),
                                 new RaftCommand.Stamped(9, new RaftCommand.Expire(KEYS))))
                 .isLessThan(16L * LARGE.size());
         assertThat(engine.countVersioned(KeyRange.ALL, 1).count()).isZero();
@@ -125,7 +129,9 @@ class BoundedApplyTest extends StateMachineFixture {
                     batchOf(
                             IntStream.range(0, 1_000)
                                     .mapToObj(i -> Bytes.utf8(prefix.repeat(3_000) + i))
-                                    .map(key -> new Command.CasPut(key, Bytes.EMPTY))));
+                                    .map(key ->
+                                            new Command.CasPut(
+                                                    key, Bytes.EMPTY, ExpiryChange.KEEP))));
         }
         run(watched, new RaftCommand.MarkWatched());
         changesPerBatch.clear();

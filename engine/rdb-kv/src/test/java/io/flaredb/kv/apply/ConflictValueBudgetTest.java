@@ -9,6 +9,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.IntFunction;
@@ -32,7 +33,7 @@ class ConflictValueBudgetTest extends StateMachineFixture {
 
     @BeforeEach
     void createKey() {
-        run(write(new Command.CompareAndSwap(KEY, 0, VALUE)));
+        run(write(new Command.CompareAndSwap(KEY, 0, VALUE, ExpiryChange.KEEP)));
     }
 
     @Test
@@ -113,9 +114,9 @@ class ConflictValueBudgetTest extends StateMachineFixture {
 
     private static RaftCommand.ClientCommand idempotent(int sequence) {
         return new RaftCommand.IdempotentWrite(
-                new ClientRequestId(1, NOW_MILLIS, sequence, 1),
+                new ClientRequestId(1, NOW_MILLIS, sequence, 1, ClientRequestId.NO_OWNER),
                 NOW_MILLIS,
-                new Command.CompareAndSwap(KEY, 9, Bytes.EMPTY));
+                new Command.CompareAndSwap(KEY, 9, Bytes.EMPTY, ExpiryChange.KEEP));
     }
 
     /** Returns a batch of CAS deletes and swaps that all conflict. */
@@ -124,7 +125,8 @@ class ConflictValueBudgetTest extends StateMachineFixture {
                 write(
                         i % 2 == 0
                                 ? new Command.CompareAndDelete(KEY, 9)
-                                : new Command.CompareAndSwap(KEY, 0, Bytes.EMPTY)));
+                                : new Command.CompareAndSwap(
+                                        KEY, 0, Bytes.EMPTY, ExpiryChange.KEEP)));
     }
 
     private static RaftCommand batchOf(IntFunction<RaftCommand.ClientCommand> part) {

@@ -43,7 +43,7 @@ final class ExpiringWritesTest extends StateMachineFixture {
         at(111, EXPIRE);
         assertThat(engine.getVersioned(KEY)).isNull();
 
-        at(111, write(2, new Command.CompareAndSwap(KEY, 0, KEY)));
+        at(111, write(2, new Command.CompareAndSwap(KEY, 0, KEY, ExpiryChange.KEEP)));
         assertThat(engine.getHeader(KEY)).isEqualTo(new CasHeader(2, null));
     }
 
@@ -103,7 +103,8 @@ final class ExpiringWritesTest extends StateMachineFixture {
     }
 
     private static RaftCommand write(long sequence, Command command) {
-        return new RaftCommand.IdempotentWrite(new ClientRequestId(1, 1, sequence, 1), 1, command);
+        return new RaftCommand.IdempotentWrite(
+                new ClientRequestId(1, 1, sequence, 1, ClientRequestId.NO_OWNER), 1, command);
     }
 
     private static ApplyResult duplicate(CommandResult result) {

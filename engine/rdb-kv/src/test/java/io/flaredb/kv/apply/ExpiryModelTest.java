@@ -197,7 +197,7 @@ final class ExpiryModelTest extends StateMachineFixture {
                 for (Bytes key : keys) {
                     CasValue current = model.versioned.get(key);
                     if (current != null) {
-                        model.apply(new Command.CasPut(key, current.value()));
+                        model.apply(new Command.CasPut(key, current.value(), ExpiryChange.KEEP));
                     }
                 }
             }

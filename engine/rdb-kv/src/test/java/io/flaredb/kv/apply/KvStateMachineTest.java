@@ -16,6 +16,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.ArrayList;
@@ -64,7 +65,9 @@ final class KvStateMachineTest extends StateMachineFixture {
 
     private static RaftCommand.ClientCommand idempotent(long sequence, Command command) {
         return new RaftCommand.IdempotentWrite(
-                new ClientRequestId(1, 1_000, sequence, 1), 1_000, command);
+                new ClientRequestId(1, 1_000, sequence, 1, ClientRequestId.NO_OWNER),
+                1_000,
+                command);
     }
 
     @Test
@@ -74,8 +77,8 @@ final class KvStateMachineTest extends StateMachineFixture {
                 write(new Command.RawPut(A, VALUE)),
                 new RaftCommand.Batch(
                         List.of(
-                                write(new Command.CompareAndSwap(A, 0, VALUE)),
-                                write(new Command.CasPut(A, B)),
+                                write(new Command.CompareAndSwap(A, 0, VALUE, ExpiryChange.KEEP)),
+                                write(new Command.CasPut(A, B, ExpiryChange.KEEP)),
                                 write(new Command.RawDelete(A)))),
                 write(new Command.RawPutAll(List.of(new RawEntry(B, VALUE), new RawEntry(A, B)))),
                 write(
@@ -83,7 +86,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                                 List.of(
                                         new CasStep.Delete(A, 2),
                                         new CasStep.Check(Bytes.utf8("c"), 0),
-                                        new CasStep.Swap(B, 0, VALUE)))),
+                                        new CasStep.Swap(B, 0, VALUE, ExpiryChange.KEEP)))),
                 write(new Command.CompareAndDelete(B, 1)),
                 write(new Command.RawDeleteRange(RANGE)),
                 write(new Command.CasDeleteRange(RANGE)));
@@ -99,7 +102,7 @@ final class KvStateMachineTest extends StateMachineFixture {
 
     @Test
     void reportsChangesOnlyAfterTheRegionIsMarkedAndAlsoAfterARestart() {
-        Command put = new Command.CasPut(A, VALUE);
+        Command put = new Command.CasPut(A, VALUE, ExpiryChange.KEEP);
         run(write(put), new RaftCommand.MarkWatched(), write(put));
         reopen();
         createMachine();
@@ -116,11 +119,12 @@ final class KvStateMachineTest extends StateMachineFixture {
         Bytes d = Bytes.utf8("d");
         Bytes e = Bytes.utf8("e");
         run(new RaftCommand.MarkWatched());
-        Stream.of(A, B, c, e).forEach(key -> run(write(new Command.CasPut(key, VALUE))));
+        Stream.of(A, B, c, e)
+                .forEach(key -> run(write(new Command.CasPut(key, VALUE, ExpiryChange.KEEP))));
 
         run(
-                write(new Command.CasPut(A, VALUE)),
-                write(new Command.CasPut(d, VALUE)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
+                write(new Command.CasPut(d, VALUE, ExpiryChange.KEEP)),
                 write(new Command.CompareAndDelete(B, 1)),
                 write(new Command.CasDeleteRange(new KeyRange(c, d))),
                 write(new Command.CasDeleteRange(RANGE)),
@@ -139,7 +143,10 @@ final class KvStateMachineTest extends StateMachineFixture {
     void reportsOnlyTheRangeIfItsDeletionRemovesMoreThanTenThousandKeys() {
         RaftCommand[] puts =
                 IntStream.range(0, 10_000)
-                        .mapToObj(i -> write(new Command.CasPut(Bytes.utf8("b" + i), VALUE)))
+                        .mapToObj(i ->
+                                write(
+                                        new Command.CasPut(
+                                                Bytes.utf8("b" + i), VALUE, ExpiryChange.KEEP)))
                         .toArray(RaftCommand[]::new);
         run(new RaftCommand.MarkWatched());
         run(puts);
@@ -149,23 +156,29 @@ final class KvStateMachineTest extends StateMachineFixture {
 
         run(puts);
         changes.clear();
-        run(write(new Command.CasPut(A, VALUE)), write(new Command.CasDeleteRange(RANGE)));
+        run(
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
+                write(new Command.CasDeleteRange(RANGE)));
         assertThat(changes).hasSize(2).endsWith(new KvChange.DeleteRange(index, RANGE));
     }
 
     @Test
     void reportsNothingForDuplicatesConflictsAndRejectedWrites() {
-        run(new RaftCommand.MarkWatched(), idempotent(1, new Command.CasPut(A, VALUE)));
+        run(
+                new RaftCommand.MarkWatched(),
+                idempotent(1, new Command.CasPut(A, VALUE, ExpiryChange.KEEP)));
         changes.clear();
 
         run(
-                idempotent(1, new Command.CasPut(A, VALUE)),
-                write(new Command.CompareAndSwap(A, 9, VALUE)),
+                idempotent(1, new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
+                write(new Command.CompareAndSwap(A, 9, VALUE, ExpiryChange.KEEP)),
                 write(new Command.CompareAndDelete(A, 9)),
                 write(new Command.CompareAndDelete(B, 0)),
                 write(
                         new Command.CasBatch(
-                                List.of(new CasStep.Swap(B, 0, VALUE), new CasStep.Check(A, 9)))),
+                                List.of(
+                                        new CasStep.Swap(B, 0, VALUE, ExpiryChange.KEEP),
+                                        new CasStep.Check(A, 9)))),
                 write(
                         new Command.RawPutAll(
                                 List.of(
@@ -179,7 +192,7 @@ final class KvStateMachineTest extends StateMachineFixture {
     void reportsNothingForABatchThatIsNotCommitted() {
         run(new RaftCommand.MarkWatched());
         try (ApplyBatch batch = machine.newBatch()) {
-            batch.beginEntry(2).apply(new Command.CasPut(A, VALUE));
+            batch.beginEntry(2).apply(new Command.CasPut(A, VALUE, ExpiryChange.KEEP));
         }
 
         assertThat(changes).isEmpty();
@@ -191,15 +204,17 @@ final class KvStateMachineTest extends StateMachineFixture {
                 new RaftCommand.Batch(
                         List.of(
                                 write(new Command.RawPut(A, VALUE)),
-                                write(new Command.CasPut(A, VALUE)),
+                                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
                                 write(new Command.RawDeleteRange(RANGE)),
                                 write(new Command.CasDeleteRange(RANGE)),
                                 write(new Command.RawPut(B, VALUE)),
-                                write(new Command.CompareAndSwap(B, 0, VALUE)))));
+                                write(
+                                        new Command.CompareAndSwap(
+                                                B, 0, VALUE, ExpiryChange.KEEP)))));
 
         assertThat(engine.scan(RANGE, 10, 1_000).entries()).containsExactly(new RawEntry(B, VALUE));
         assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
-                .containsExactly(new CasEntry(B, 2, VALUE));
+                .containsExactly(new CasEntry(B, 2, VALUE, null));
     }
 
     @Test
@@ -207,7 +222,9 @@ final class KvStateMachineTest extends StateMachineFixture {
         run(
                 idempotent(1, new Command.RawDeleteRange(RANGE)),
                 idempotent(2, new Command.CasDeleteRange(RANGE)));
-        run(write(new Command.RawPut(A, VALUE)), write(new Command.CasPut(A, VALUE)));
+        run(
+                write(new Command.RawPut(A, VALUE)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)));
         reopen();
         createMachine();
 
@@ -223,12 +240,14 @@ final class KvStateMachineTest extends StateMachineFixture {
                                         new CommandResult.Written(
                                                 new KeyRange(Bytes.utf8("a"), Bytes.utf8("m"))))));
         assertThat(engine.get(A)).isEqualTo(VALUE);
-        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE, null));
     }
 
     @Test
     void rejectsARangeDeletionThatExtendsBeyondTheRegion() {
-        run(write(new Command.RawPut(A, VALUE)), write(new Command.CasPut(A, VALUE)));
+        run(
+                write(new Command.RawPut(A, VALUE)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)));
 
         List<ApplyResult> results =
                 run(
@@ -254,42 +273,46 @@ final class KvStateMachineTest extends StateMachineFixture {
         Bytes counter = Bytes.utf8("c");
         Bytes created = Bytes.utf8("d");
         run(
-                write(new Command.CasPut(A, VALUE)),
-                write(new Command.CasPut(B, VALUE)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
+                write(new Command.CasPut(B, VALUE, ExpiryChange.KEEP)),
                 new RaftCommand.RaiseVersionBase(100),
                 new RaftCommand.RaiseVersionBase(50));
         reopen();
         createMachine();
-        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE, null));
 
         run(
-                write(new Command.CompareAndSwap(A, 1, VALUE)),
-                write(new Command.CasPut(A, VALUE)),
-                write(new Command.CasBatch(List.of(new CasStep.Swap(B, 1, VALUE)))),
-                write(new Command.CasIncrement(counter, 1)),
-                write(new Command.CompareAndSwap(created, 0, VALUE)));
+                write(new Command.CompareAndSwap(A, 1, VALUE, ExpiryChange.KEEP)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
+                write(
+                        new Command.CasBatch(
+                                List.of(new CasStep.Swap(B, 1, VALUE, ExpiryChange.KEEP)))),
+                write(new Command.CasIncrement(counter, 1, ExpiryChange.KEEP)),
+                write(new Command.CompareAndSwap(created, 0, VALUE, ExpiryChange.KEEP)));
         assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
                 .map(CasEntry::version)
                 .containsExactly(102L, 101L, 101L, 101L);
 
-        run(write(new Command.CompareAndDelete(A, 102)), write(new Command.CasPut(A, VALUE)));
-        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(103, VALUE));
+        run(
+                write(new Command.CompareAndDelete(A, 102)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(103, VALUE, null));
     }
 
     @Test
     void renewingVersionsKeepsValuesAndCreatesNoKey() {
         run(
-                write(new Command.CasPut(A, VALUE)),
+                write(new Command.CasPut(A, VALUE, ExpiryChange.KEEP)),
                 new RaftCommand.RaiseVersionBase(100),
                 new RaftCommand.RenewVersions(List.of(A, B)));
 
         assertThat(engine.scanVersioned(new RangeScan(RANGE, 10, 1_000)).entries())
-                .containsExactly(new CasEntry(A, 101, VALUE));
+                .containsExactly(new CasEntry(A, 101, VALUE, null));
     }
 
     @Test
     void expiringAllSessionsRejectsRetriesWithAndWithoutARecord() {
-        Command put = new Command.CasPut(A, VALUE);
+        Command put = new Command.CasPut(A, VALUE, ExpiryChange.KEEP);
         run(idempotent(1, put), new RaftCommand.ExpireAllSessions(5_000));
         reopen();
         createMachine();
@@ -299,9 +322,11 @@ final class KvStateMachineTest extends StateMachineFixture {
                         idempotent(1, put),
                         idempotent(2, put),
                         new RaftCommand.IdempotentWrite(
-                                new ClientRequestId(2, 4_999, 1, 1), 6_000, put));
+                                new ClientRequestId(2, 4_999, 1, 1, ClientRequestId.NO_OWNER),
+                                6_000,
+                                put));
 
         assertThat(results).containsOnly(new ApplyResult.Completed(new DedupResult.Expired(5_000)));
-        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE, null));
     }
 }

@@ -54,9 +54,9 @@ class LargeValuesTest extends StateMachineFixture {
         for (Command removal :
                 List.of(
                         new Command.CompareAndDelete(KEY, 1),
-                        new Command.CasPut(KEY, KEY),
+                        new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
                         new Command.CasDeleteRange(KeyRange.ALL))) {
-            apply(new Command.CasPut(KEY, LARGE));
+            apply(new Command.CasPut(KEY, LARGE, ExpiryChange.KEEP));
             assertThat(estimate().bytes()).isGreaterThan(LARGE.size());
             assertThat(estimate().keys()).isOne();
 

@@ -165,7 +165,10 @@ class LeaseCommandsTest extends StateMachineFixture {
         for (Command command : commands) {
             var write =
                     new RaftCommand.IdempotentWrite(
-                            new ClientRequestId(1, 1, results.size() + 1, 1), 1, command);
+                            new ClientRequestId(
+                                    1, 1, results.size() + 1, 1, ClientRequestId.NO_OWNER),
+                            1,
+                            command);
             results.put(write, ((DedupResult.Applied) at(1, write)).result());
         }
 

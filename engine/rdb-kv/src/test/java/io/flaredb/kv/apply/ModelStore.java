@@ -127,7 +127,7 @@ final class ModelStore {
         if (!usedVersions.computeIfAbsent(key, any -> new HashSet<>()).add(next)) {
             throw new AssertionError("version " + next + " of " + key + " is reused");
         }
-        versioned.put(key, new CasValue(next, value));
+        versioned.put(key, new CasValue(next, value, null));
         return next;
     }
 

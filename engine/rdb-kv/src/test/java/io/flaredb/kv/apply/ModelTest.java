@@ -13,6 +13,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.rocks.RocksStore;
@@ -175,7 +176,8 @@ class ModelTest {
                                         new CasEntry(
                                                 entry.getKey(),
                                                 entry.getValue().version(),
-                                                entry.getValue().value()))
+                                                entry.getValue().value(),
+                                                null))
                                 .toList());
     }
 
@@ -224,10 +226,11 @@ class ModelTest {
                                         new RawEntry(key, Bytes.EMPTY),
                                         new RawEntry(key.next(), value),
                                         new RawEntry(key, value)));
-                case SWAP -> new Command.CompareAndSwap(key, expected, value);
+                case SWAP -> new Command.CompareAndSwap(key, expected, value, ExpiryChange.KEEP);
                 case DELETE -> new Command.CompareAndDelete(key, expected);
-                case CAS_PUT -> new Command.CasPut(key, value);
-                case CAS_INCREMENT -> new Command.CasIncrement(key, value.size() - 2L);
+                case CAS_PUT -> new Command.CasPut(key, value, ExpiryChange.KEEP);
+                case CAS_INCREMENT ->
+                        new Command.CasIncrement(key, value.size() - 2L, ExpiryChange.KEEP);
                 case RAW_DELETE_RANGE -> new Command.RawDeleteRange(range());
                 case CAS_DELETE_RANGE -> new Command.CasDeleteRange(range());
             };

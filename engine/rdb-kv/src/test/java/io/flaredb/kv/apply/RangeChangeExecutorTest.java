@@ -115,7 +115,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
 
     private static RaftCommand increment(long session, long sequence, Bytes key) {
         return new RaftCommand.IdempotentWrite(
-                new ClientRequestId(session, session, sequence, 1),
+                new ClientRequestId(session, session, sequence, 1, ClientRequestId.NO_OWNER),
                 session,
                 new Command.CasIncrement(key, 1, ExpiryChange.KEEP));
     }
@@ -144,7 +144,9 @@ class RangeChangeExecutorTest extends StateMachineFixture {
     void writeAndResolutionJustBehindASplitLeaveNoTrace() {
         RaftCommand resolve =
                 new RaftCommand.InEpoch(
-                        1, new RaftCommand.ResolveWrite(new ClientRequestId(1, 1, 2, 1), 1));
+                        1,
+                        new RaftCommand.ResolveWrite(
+                                new ClientRequestId(1, 1, 2, 1, ClientRequestId.NO_OWNER), 1));
         assertThat(logOn(engine, left, increment(1, 1, X), SPLIT, increment(1, 2, X), resolve))
                 .endsWith(DONE, WRONG_RANGE, WRONG_RANGE);
         assertThat(outcomeOf(log(right, increment(1, 1, X))))
@@ -216,24 +218,24 @@ class RangeChangeExecutorTest extends StateMachineFixture {
 
     @Test
     void recreatedKeyGetsAHigherVersionAfterASplitAndAfterAMerge() {
-        write(left, new Command.CasPut(X, X));
+        write(left, new Command.CasPut(X, X, ExpiryChange.KEEP));
         write(left, new Command.CompareAndDelete(X, 1));
         log(left, SPLIT);
-        write(right, new Command.CasPut(X, X));
+        write(right, new Command.CasPut(X, X, ExpiryChange.KEEP));
         assertThat(stored(X).version()).isEqualTo(2);
         write(right, new Command.CompareAndDelete(X, 2));
         merge();
-        write(left, new Command.CasPut(X, X));
+        write(left, new Command.CasPut(X, X, ExpiryChange.KEEP));
         assertThat(stored(X).version()).isEqualTo(3);
     }
 
     @Test
     void rangeDeleteAfterAMergeCoversTheVersionsOfTheSource() {
         log(left, SPLIT);
-        write(right, new Command.CasPut(X, X));
+        write(right, new Command.CasPut(X, X, ExpiryChange.KEEP));
         merge();
         write(left, new Command.CasDeleteRange(KeyRange.ALL));
-        write(left, new Command.CasPut(X, X));
+        write(left, new Command.CasPut(X, X, ExpiryChange.KEEP));
         assertThat(stored(X).version()).isEqualTo(2);
     }
 

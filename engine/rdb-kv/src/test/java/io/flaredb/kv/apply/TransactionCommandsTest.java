@@ -27,7 +27,8 @@ class TransactionCommandsTest extends StateMachineFixture {
     private static final Bytes B = Bytes.utf8("b");
     private static final UUID FIRST = new UUID(0, 1);
     private static final UUID SECOND = new UUID(0, 2);
-    private static final ClientRequestId REQUEST = new ClientRequestId(1, 1, 1, 1);
+    private static final ClientRequestId REQUEST =
+            new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER);
     private static final ApplyResult BLOCKED = new ApplyResult.Blocked();
     private static final Command COMMIT =
             new Command.Decide(FIRST, new CommandResult.Committed(9), List.of(B));
@@ -69,7 +70,7 @@ class TransactionCommandsTest extends StateMachineFixture {
         apply(new Command.CompareAndDelete(B, 1));
         reopen();
         assertThat(engine.getVersioned(A)).isNull();
-        assertThat(log(new Command.CasPut(A, B))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasPut(A, B, ExpiryChange.KEEP))).isEqualTo(BLOCKED);
 
         apply(COMMIT);
         reopen();
@@ -84,7 +85,7 @@ class TransactionCommandsTest extends StateMachineFixture {
     @Test
     void blockedWriteLeavesNoDeduplicationRecord() {
         apply(prepare(FIRST, put(A)));
-        Command swap = new Command.CompareAndSwap(A, 1, B);
+        Command swap = new Command.CompareAndSwap(A, 1, B, ExpiryChange.KEEP);
         assertThat(logOnce(swap)).isEqualTo(BLOCKED);
         apply(COMMIT);
         assertThat(logOnce(swap))
@@ -98,7 +99,7 @@ class TransactionCommandsTest extends StateMachineFixture {
         apply(prepare(FIRST, new CasStep.Check(A, 0)));
         apply(prepare(SECOND, new CasStep.Check(A, 0)));
         apply(new Command.Finish(FIRST, true));
-        assertThat(log(new Command.CasIncrement(A, 1))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasIncrement(A, 1, ExpiryChange.KEEP))).isEqualTo(BLOCKED);
         assertThat(log(new Command.CasDelete(A))).isEqualTo(BLOCKED);
         assertThat(log(new Command.CasExpire(A, ExpiryChange.CLEAR))).isEqualTo(BLOCKED);
         assertThat(log(new Command.CasDeleteRange(KeyRange.ALL))).isEqualTo(BLOCKED);
@@ -121,7 +122,7 @@ class TransactionCommandsTest extends StateMachineFixture {
         assertThat(table().blocks(Footprint.reading(List.of(A)))).isTrue();
         apply(COMMIT);
 
-        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(2, Bytes.utf8("11")));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(2, Bytes.utf8("11"), null));
         assertThat(table().hasLocks()).isFalse();
     }
 
@@ -136,7 +137,7 @@ class TransactionCommandsTest extends StateMachineFixture {
                         prepare(SECOND, new CasStep.Increment(A, 1, ExpiryChange.CLEAR)))) {
             apply(increment(FIRST, 1));
             assertThat(log(other)).isEqualTo(BLOCKED);
-            assertThat(log(new Command.CasIncrement(A, 1))).isEqualTo(BLOCKED);
+            assertThat(log(new Command.CasIncrement(A, 1, ExpiryChange.KEEP))).isEqualTo(BLOCKED);
             apply(new Command.Finish(FIRST, false));
             apply(other);
             assertThat(log(increment(FIRST, 1))).isEqualTo(BLOCKED);
@@ -148,7 +149,9 @@ class TransactionCommandsTest extends StateMachineFixture {
     void preparedIncrementsCannotOverflowTogether() {
         for (long delta : new long[] {1, -1}) {
             long limit = delta > 0 ? Long.MAX_VALUE : Long.MIN_VALUE;
-            apply(new Command.CasPut(A, Bytes.utf8(Long.toString(limit - delta))));
+            apply(
+                    new Command.CasPut(
+                            A, Bytes.utf8(Long.toString(limit - delta)), ExpiryChange.KEEP));
             apply(increment(FIRST, delta));
             assertThat(log(increment(SECOND, delta))).isEqualTo(BLOCKED);
             apply(new Command.Finish(FIRST, true));
@@ -162,7 +165,7 @@ class TransactionCommandsTest extends StateMachineFixture {
     @Test
     void rangeLockAndWritesInTheRangeExcludeEachOther() {
         apply(lock(FIRST, new KeyRange(A, B)));
-        assertThat(log(new Command.CasPut(A.next(), A))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasPut(A.next(), A, ExpiryChange.KEEP))).isEqualTo(BLOCKED);
         assertThat(log(new Command.CasDeleteRange(KeyRange.ALL))).isEqualTo(BLOCKED);
         apply(prepare(SECOND, put(B)));
         assertThat(log(lock(new UUID(0, 3), KeyRange.ALL))).isEqualTo(BLOCKED);
@@ -276,7 +279,7 @@ class TransactionCommandsTest extends StateMachineFixture {
         apply(prepare(FIRST, put(A)));
         try (ApplyBatch batch = machine(engine).newBatch()) {
             batch.beginEntry(2).apply(COMMIT);
-            batch.apply(new Command.CasPut(A, B));
+            batch.apply(new Command.CasPut(A, B, ExpiryChange.KEEP));
             assertThat(table().blocks(Footprint.reading(List.of(A)))).isTrue();
             batch.commit();
         }

@@ -11,6 +11,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
@@ -88,7 +89,8 @@ class VersionRulesTest {
                 long expected = Math.max(0, version);
                 steps.add(
                         switch (kinds.get(i)) {
-                            case SWAP, PUT -> new CasStep.Swap(key, expected, value);
+                            case SWAP, PUT ->
+                                    new CasStep.Swap(key, expected, value, ExpiryChange.KEEP);
                             case DELETE, DELETE_RANGE -> new CasStep.Delete(key, expected);
                             case CHECK -> new CasStep.Check(key, expected);
                         });
@@ -98,7 +100,7 @@ class VersionRulesTest {
                         new KeyRange(steps.getFirst().key(), steps.getLast().key().next()));
             }
             if (kinds.equals(List.of(Kind.PUT))) {
-                return new Command.CasPut(steps.getFirst().key(), value);
+                return new Command.CasPut(steps.getFirst().key(), value, ExpiryChange.KEEP);
             }
             return steps.size() > 1 ? new Command.CasBatch(steps) : single(steps.getFirst());
         }
@@ -108,7 +110,7 @@ class VersionRulesTest {
                 case CasStep.Increment unused -> throw new AssertionError("not modelled: " + step);
                 case CasStep.Remove unused -> throw new AssertionError("not generated: " + step);
                 case CasStep.Swap(var key, var expected, var value, var unused) ->
-                        new Command.CompareAndSwap(key, expected, value);
+                        new Command.CompareAndSwap(key, expected, value, ExpiryChange.KEEP);
                 case CasStep.Delete(var key, var expected) ->
                         new Command.CompareAndDelete(key, expected);
                 case CasStep.Put put -> new Command.CasBatch(List.of(put));
@@ -185,7 +187,11 @@ class VersionRulesTest {
 
         private static ClientRequestId id(int session, int sequence, int below) {
             return new ClientRequestId(
-                    session, SESSION_MILLIS * session, sequence, Math.max(0, sequence - below));
+                    session,
+                    SESSION_MILLIS * session,
+                    sequence,
+                    Math.max(0, sequence - below),
+                    ClientRequestId.NO_OWNER);
         }
 
         private CommandResult execute(Command command) {
@@ -229,7 +235,8 @@ class VersionRulesTest {
                             new CasEntry(
                                     entry.getKey(),
                                     entry.getValue().version(),
-                                    entry.getValue().value()))
+                                    entry.getValue().value(),
+                                    null))
                     .toList();
         }
     }

@@ -41,29 +41,37 @@ class RaftCommandCodecTest {
                 new RaftCommand.Write(
                         new Command.RawDeleteRange(new KeyRange(KEY, LONGEST_KEY.next()))),
                 new RaftCommand.Write(new Command.CasDeleteRange(KeyRange.startingWith(KEY))),
-                new RaftCommand.Write(new Command.CasPut(KEY, Bytes.utf8("value"))),
-                new RaftCommand.Write(new Command.CasIncrement(KEY, Long.MIN_VALUE)),
-                new RaftCommand.Write(new Command.CompareAndSwap(KEY, -1, Bytes.utf8("value"))),
+                new RaftCommand.Write(
+                        new Command.CasPut(KEY, Bytes.utf8("value"), ExpiryChange.KEEP)),
+                new RaftCommand.Write(
+                        new Command.CasIncrement(KEY, Long.MIN_VALUE, ExpiryChange.KEEP)),
+                new RaftCommand.Write(
+                        new Command.CompareAndSwap(
+                                KEY, -1, Bytes.utf8("value"), ExpiryChange.KEEP)),
                 new RaftCommand.Write(new Command.CompareAndDelete(KEY, Long.MIN_VALUE)),
                 new RaftCommand.Write(
                         new Command.CasBatch(
                                 List.of(
-                                        new CasStep.Swap(KEY, 7, Bytes.utf8("value")),
+                                        new CasStep.Swap(
+                                                KEY, 7, Bytes.utf8("value"), ExpiryChange.KEEP),
                                         new CasStep.Delete(LONGEST_KEY, -1),
                                         new CasStep.Check(Bytes.utf8("other"), 0)))),
                 new RaftCommand.IdempotentWrite(
-                        new ClientRequestId(-1, 1_700_000_000_000L, 9, 3),
+                        new ClientRequestId(-1, 1_700_000_000_000L, 9, 3, ClientRequestId.NO_OWNER),
                         1_700_000_000_001L,
-                        new Command.CompareAndSwap(KEY, 0, Bytes.EMPTY)),
-                new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1),
+                        new Command.CompareAndSwap(KEY, 0, Bytes.EMPTY, ExpiryChange.KEEP)),
+                new RaftCommand.ResolveWrite(
+                        new ClientRequestId(5, 0, 1, 0, ClientRequestId.NO_OWNER), -1),
                 new RaftCommand.Batch(
                         List.of(
                                 new RaftCommand.Write(new Command.RawPut(KEY, Bytes.utf8("value"))),
                                 new RaftCommand.IdempotentWrite(
-                                        new ClientRequestId(1, 2, 4, 3),
+                                        new ClientRequestId(1, 2, 4, 3, ClientRequestId.NO_OWNER),
                                         5,
                                         new Command.RawDelete(KEY)),
-                                new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1))),
+                                new RaftCommand.ResolveWrite(
+                                        new ClientRequestId(5, 0, 1, 0, ClientRequestId.NO_OWNER),
+                                        -1))),
                 new RaftCommand.IdempotentWrite(
                         new ClientRequestId(1, 2, 4, 3, -9), 5, new Command.RawDelete(KEY)),
                 new RaftCommand.Batch(
@@ -155,7 +163,9 @@ class RaftCommandCodecTest {
     @Test
     void compareAndSwapEncodingIsStable() {
         RaftCommand swap =
-                new RaftCommand.Write(new Command.CompareAndSwap(KEY, 258, Bytes.utf8("value")));
+                new RaftCommand.Write(
+                        new Command.CompareAndSwap(
+                                KEY, 258, Bytes.utf8("value"), ExpiryChange.KEEP));
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(swap)))
                 .isEqualTo("040000000000000001020003" + "6b6579" + "76616c7565");
     }
@@ -164,7 +174,7 @@ class RaftCommandCodecTest {
     void idempotentWriteEncodingIsStable() {
         RaftCommand write =
                 new RaftCommand.IdempotentWrite(
-                        new ClientRequestId(1, 2, 4, 3),
+                        new ClientRequestId(1, 2, 4, 3, ClientRequestId.NO_OWNER),
                         5,
                         new Command.RawPut(KEY, Bytes.utf8("v")));
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(write)))
@@ -183,7 +193,9 @@ class RaftCommandCodecTest {
     @Test
     void expiryEncodingIsStable() {
         Command put = new Command.CasPut(KEY, Bytes.utf8("v"), new ExpiryChange.After(258));
-        Command swap = new Command.CasBatch(List.of(new CasStep.Swap(KEY, 2, Bytes.utf8("v"))));
+        Command swap =
+                new Command.CasBatch(
+                        List.of(new CasStep.Swap(KEY, 2, Bytes.utf8("v"), ExpiryChange.KEEP)));
 
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(new RaftCommand.Write(put))))
                 .isEqualTo("0f" + "020000000000000102" + "00036b657976");

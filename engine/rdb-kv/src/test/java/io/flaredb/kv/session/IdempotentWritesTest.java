@@ -14,6 +14,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.flaredb.testfaults.DirectoryCopy;
@@ -35,11 +36,12 @@ class IdempotentWritesTest extends StateMachineFixture {
     private long nowMillis = START;
 
     private static ClientRequestId id(long sequence, long lowest) {
-        return new ClientRequestId(CLIENT, START, sequence, lowest);
+        return new ClientRequestId(CLIENT, START, sequence, lowest, ClientRequestId.NO_OWNER);
     }
 
     private static Command swapping(String key, long expected, String value) {
-        return new Command.CompareAndSwap(Bytes.utf8(key), expected, Bytes.utf8(value));
+        return new Command.CompareAndSwap(
+                Bytes.utf8(key), expected, Bytes.utf8(value), ExpiryChange.KEEP);
     }
 
     private static Command deleting(String key, long expected) {
@@ -109,7 +111,7 @@ class IdempotentWritesTest extends StateMachineFixture {
         assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(applied(2));
         assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(duplicate(1));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
-                .isEqualTo(new CasValue(2, Bytes.utf8("b")));
+                .isEqualTo(new CasValue(2, Bytes.utf8("b"), null));
         assertThat(engine.appliedIndex(REGION)).isEqualTo(3);
     }
 
@@ -207,7 +209,9 @@ class IdempotentWritesTest extends StateMachineFixture {
     void expiredSessionIsNotTreatedAsNew() {
         apply(id(1, 1), swapping("k", 0, "a"));
         nowMillis += 500;
-        apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a"));
+        apply(
+                new ClientRequestId(2, START + 100, 1, 1, ClientRequestId.NO_OWNER),
+                swapping("l", 0, "a"));
         assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START);
         expireIdle(START + 1);
         assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START + 500);
@@ -215,27 +219,48 @@ class IdempotentWritesTest extends StateMachineFixture {
         for (int opened = 0; opened < 2; opened++) {
             assertThat(apply(id(1, 1), swapping("k", 0, "a")))
                     .isEqualTo(new DedupResult.Expired(START + 1));
-            assertThat(apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a")))
+            assertThat(
+                            apply(
+                                    new ClientRequestId(
+                                            2, START + 100, 1, 1, ClientRequestId.NO_OWNER),
+                                    swapping("l", 0, "a")))
                     .isEqualTo(duplicate(1));
             flushAndReopen();
         }
-        assertThat(apply(new ClientRequestId(CLIENT, START + 1, 1, 1), swapping("k", 1, "b")))
+        assertThat(
+                        apply(
+                                new ClientRequestId(
+                                        CLIENT, START + 1, 1, 1, ClientRequestId.NO_OWNER),
+                                swapping("k", 1, "b")))
                 .isEqualTo(applied(2));
     }
 
     @Test
     void evictsLeastRecentlyUsedSessionAtTheLimit() {
         for (long client = 1; client <= SessionTable.MAX_SESSIONS; client++) {
-            apply(new ClientRequestId(client, START + client, 1, 1), deleting("k", 0));
+            apply(
+                    new ClientRequestId(client, START + client, 1, 1, ClientRequestId.NO_OWNER),
+                    deleting("k", 0));
         }
         // makes this session the most recently used
-        apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0));
-        apply(new ClientRequestId(-1, START + 20_000, 1, 1), deleting("k", 0));
-        assertThat(apply(new ClientRequestId(2, START + 2, 1, 1), deleting("k", 0)))
+        apply(new ClientRequestId(1, START + 1, 1, 1, ClientRequestId.NO_OWNER), deleting("k", 0));
+        apply(
+                new ClientRequestId(-1, START + 20_000, 1, 1, ClientRequestId.NO_OWNER),
+                deleting("k", 0));
+        assertThat(
+                        apply(
+                                new ClientRequestId(2, START + 2, 1, 1, ClientRequestId.NO_OWNER),
+                                deleting("k", 0)))
                 .isEqualTo(new DedupResult.Expired(START + 3));
-        assertThat(apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0)))
+        assertThat(
+                        apply(
+                                new ClientRequestId(1, START + 1, 1, 1, ClientRequestId.NO_OWNER),
+                                deleting("k", 0)))
                 .isEqualTo(duplicate(0));
-        assertThat(apply(new ClientRequestId(3, START + 3, 1, 1), deleting("k", 0)))
+        assertThat(
+                        apply(
+                                new ClientRequestId(3, START + 3, 1, 1, ClientRequestId.NO_OWNER),
+                                deleting("k", 0)))
                 .isEqualTo(duplicate(0));
     }
 
@@ -262,7 +287,9 @@ class IdempotentWritesTest extends StateMachineFixture {
         apply(id(1, 1), swapping("k", 0, "a"));
         apply(id(2, 2), swapping("k", 1, "b"));
         nowMillis = START + 77;
-        apply(new ClientRequestId(9, START + 9, 4, 3), swapping("k", 0, "x"));
+        apply(
+                new ClientRequestId(9, START + 9, 4, 3, ClientRequestId.NO_OWNER),
+                swapping("k", 0, "x"));
         expireIdle(START - 1);
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
             try (ApplyBatch batch = machine(other).newBatch()) {
@@ -288,7 +315,7 @@ class IdempotentWritesTest extends StateMachineFixture {
     void casBatchIsAllOrNothing() {
         swap("a", 0, "1");
         swap("b", 0, "1");
-        CasStep change = new CasStep.Swap(Bytes.utf8("a"), 1, Bytes.utf8("2"));
+        CasStep change = new CasStep.Swap(Bytes.utf8("a"), 1, Bytes.utf8("2"), ExpiryChange.KEEP);
         CasStep drop = new CasStep.Delete(Bytes.utf8("b"), 1);
         CasStep absent = new CasStep.Check(Bytes.utf8("c"), 0);
         CasStep fails = new CasStep.Check(Bytes.utf8("d"), 5);
@@ -304,7 +331,7 @@ class IdempotentWritesTest extends StateMachineFixture {
         assertThat(apply(id(2, 1), batch)).isEqualTo(new DedupResult.Applied(done));
         assertThat(apply(id(2, 1), batch)).isEqualTo(new DedupResult.Duplicate(done));
         assertThat(engine.getVersioned(Bytes.utf8("a")))
-                .isEqualTo(new CasValue(2, Bytes.utf8("2")));
+                .isEqualTo(new CasValue(2, Bytes.utf8("2"), null));
         assertThat(engine.getVersioned(Bytes.utf8("b"))).isNull();
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(1);
     }

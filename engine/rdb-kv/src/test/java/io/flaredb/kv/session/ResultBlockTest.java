@@ -14,6 +14,7 @@ import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.mutation.Mutation;
@@ -38,7 +39,7 @@ class ResultBlockTest extends StateMachineFixture {
     private static final int WINDOW = SessionTable.WINDOW;
     private static final SessionId SESSION = new SessionId(0xfeed, 1_000, ClientRequestId.NO_OWNER);
     private static final Command CREATE =
-            new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.utf8("v"));
+            new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.utf8("v"), ExpiryChange.KEEP);
 
     @TempDir Path otherDir;
 
@@ -46,14 +47,20 @@ class ResultBlockTest extends StateMachineFixture {
     private record Entry(ClientRequestId id, Command command) {}
 
     private static ClientRequestId id(long sequence, long lowest) {
-        return new ClientRequestId(SESSION.clientId(), SESSION.startMillis(), sequence, lowest);
+        return new ClientRequestId(
+                SESSION.clientId(),
+                SESSION.startMillis(),
+                sequence,
+                lowest,
+                ClientRequestId.NO_OWNER);
     }
 
     /** Returns a write whose resulting version equals its sequence number. */
     private static Entry swapping(long sequence, long lowest) {
         return new Entry(
                 id(sequence, lowest),
-                new Command.CompareAndSwap(Bytes.utf8("k"), sequence - 1, Bytes.EMPTY));
+                new Command.CompareAndSwap(
+                        Bytes.utf8("k"), sequence - 1, Bytes.EMPTY, ExpiryChange.KEEP));
     }
 
     /** Applies the entries after the applied index, up to {@code end}, in one batch. */
@@ -298,9 +305,17 @@ class ResultBlockTest extends StateMachineFixture {
             }
             log.add(
                     new Entry(
-                            new ClientRequestId(session, 1_000, sequence, lowest[session]),
+                            new ClientRequestId(
+                                    session,
+                                    1_000,
+                                    sequence,
+                                    lowest[session],
+                                    ClientRequestId.NO_OWNER),
                             new Command.CompareAndSwap(
-                                    Bytes.utf8("k"), random.nextInt(1 + i), Bytes.EMPTY)));
+                                    Bytes.utf8("k"),
+                                    random.nextInt(1 + i),
+                                    Bytes.EMPTY,
+                                    ExpiryChange.KEEP)));
         }
         return log;
     }

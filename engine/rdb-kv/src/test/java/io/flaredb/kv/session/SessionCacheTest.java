@@ -28,7 +28,7 @@ class SessionCacheTest extends StateMachineFixture {
     }
 
     private static ClientRequestId id(long client, long sequence) {
-        return new ClientRequestId(client, 1_000 + client, sequence, 1);
+        return new ClientRequestId(client, 1_000 + client, sequence, 1, ClientRequestId.NO_OWNER);
     }
 
     private static CommandResult result(long version, int keys) {

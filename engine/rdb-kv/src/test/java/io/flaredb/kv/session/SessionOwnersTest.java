@@ -11,6 +11,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.ResultCodec;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.testlog.TestSeed;
 import java.util.Collections;
 import java.util.HashMap;
@@ -25,7 +26,8 @@ class SessionOwnersTest extends StateMachineFixture {
     private static final long CAROL = 33;
     private static final long START = 1_000;
     private static final long FAR_FUTURE = 1L << 47;
-    private static final Command INCREMENT = new Command.CasIncrement(Bytes.utf8("k"), 1);
+    private static final Command INCREMENT =
+            new Command.CasIncrement(Bytes.utf8("k"), 1, ExpiryChange.KEEP);
 
     private long index;
 

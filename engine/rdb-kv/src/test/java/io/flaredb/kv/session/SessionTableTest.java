@@ -112,7 +112,12 @@ class SessionTableTest extends StateMachineFixture {
                     late ? Math.max(1, client.next - random.nextInt(inFlight + 9)) : client.next++;
             long lowest = Math.max(0, sequence - inFlight + random.nextInt(2));
             ClientRequestId id =
-                    new ClientRequestId(number, client.start, sequence, Math.min(lowest, sequence));
+                    new ClientRequestId(
+                            number,
+                            client.start,
+                            sequence,
+                            Math.min(lowest, sequence),
+                            ClientRequestId.NO_OWNER);
             table.advanceClock(++position);
             model.advanceClock(position);
             DedupResult known = table.find(id);

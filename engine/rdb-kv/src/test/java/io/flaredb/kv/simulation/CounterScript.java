@@ -67,7 +67,7 @@ final class CounterScript {
             case 0 ->
                     client.send(
                             key,
-                            new Command.CasIncrement(key, value),
+                            new Command.CasIncrement(key, value, ExpiryChange.KEEP),
                             unused -> model.add(key, value));
             case 1 ->
                     sendConditional(

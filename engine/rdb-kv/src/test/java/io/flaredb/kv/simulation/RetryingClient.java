@@ -52,7 +52,11 @@ final class RetryingClient {
         sequence++;
         var id =
                 new ClientRequestId(
-                        1, sessionStartMillis, sequence, Math.max(1, sequence - RETRY_WINDOW / 2));
+                        1,
+                        sessionStartMillis,
+                        sequence,
+                        Math.max(1, sequence - RETRY_WINDOW / 2),
+                        ClientRequestId.NO_OWNER);
         requests.add(new Request(id, key, command, onApplied));
         return deliver(requests.getLast());
     }

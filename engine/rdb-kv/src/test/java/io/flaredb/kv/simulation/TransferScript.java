@@ -78,7 +78,10 @@ final class TransferScript {
             return new CasStep.Increment(key, amount, ExpiryChange.KEEP);
         }
         return new CasStep.Swap(
-                key, model.version(key), KeySpaceModel.encode(model.storedValue(key) + amount));
+                key,
+                model.version(key),
+                KeySpaceModel.encode(model.storedValue(key) + amount),
+                ExpiryChange.KEEP);
     }
 
     void advance() {

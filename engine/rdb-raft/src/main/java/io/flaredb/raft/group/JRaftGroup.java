@@ -7,7 +7,6 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
-import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
@@ -15,8 +14,8 @@ import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.jraft.UnlimitedLease;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.snapshot.ExportableReplica;
+import io.flaredb.raft.snapshot.ReplicaContext;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
-import io.flaredb.raft.transport.ConnectionPool;
 import io.flaredb.shaded.jraft.Closure;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.Status;
@@ -30,6 +29,7 @@ import io.flaredb.shaded.jraft.option.ReadOnlyOption;
 import io.flaredb.shaded.jraft.rpc.RpcRequestClosure;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
@@ -37,7 +37,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.UnaryOperator;
@@ -58,14 +57,10 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     private static final long CATCH_UP_TIMEOUT_MILLIS = 10 * 60_000;
 
-    private final RegionId region;
     private final RaftPeer self;
-    private final RaftOptions options;
     private final StateMachine<R> machine;
-    private final LongSupplier savedTerm; // the highest term that this replica has seen
-    private final LongSupplier lastIndex; // of the durable log
-    private final ConnectionPool connections;
-    private final Consumer<Throwable> onFatal;
+    private final ReplicaContext replica;
+    private final RaftLog log;
     private final Runnable onClose;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
     private final LeaderTransfers transfers;
@@ -87,31 +82,18 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private @Nullable SnapshotInstallRecovery recovery;
     private boolean closed; // guarded by this
 
-    JRaftGroup(
-            RegionId region,
-            RaftPeer self,
-            RaftOptions options,
-            StateMachine<R> machine,
-            LongSupplier savedTerm,
-            LongSupplier lastIndex,
-            ConnectionPool connections,
-            Consumer<Throwable> onFatal,
-            Runnable onClose) {
-        this.region = region;
-        this.self = self;
+    JRaftGroup(ReplicaContext replica, StateMachine<R> machine, Runnable onClose) {
+        this.replica = replica;
+        this.self = replica.self();
         this.transfers = new LeaderTransfers(self);
-        this.options = options;
         this.machine = machine;
-        this.savedTerm = savedTerm;
-        this.lastIndex = lastIndex;
-        this.connections = connections;
-        this.onFatal = onFatal;
+        this.log = replica.log();
         this.onClose = onClose;
     }
 
     @Override
     public RegionId region() {
-        return region;
+        return replica.region();
     }
 
     @Override
@@ -141,7 +123,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      */
     long applyLag() {
         long first = applyingIndex;
-        return first == 0 ? 0 : Math.max(0, lastIndex.getAsLong() - first + 1);
+        return first == 0 ? 0 : Math.max(0, log.lastIndex() - first + 1);
     }
 
     /**
@@ -149,7 +131,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      * replica. Never blocks.
      */
     long replicationLag(long leaderCommitIndex) {
-        return Math.max(0, leaderCommitIndex - lastIndex.getAsLong());
+        return Math.max(0, leaderCommitIndex - log.lastIndex());
     }
 
     /** Uses JRaft's applied index, because some entries do not advance that of the storage. */
@@ -188,13 +170,15 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     @Override
     public CompletableFuture<List<RaftPeer>> aliveVoters() {
         long remainingNanos =
-                leaderSinceNanos + options.timing().electionTimeout().toNanos() - System.nanoTime();
+                leaderSinceNanos
+                        + replica.options().timing().electionTimeout().toNanos()
+                        - System.nanoTime();
         return CompletableFuture.supplyAsync(
                 () -> asLeader(Node::listAlivePeers),
                 CompletableFuture.delayedExecutor(
                         remainingNanos,
                         TimeUnit.NANOSECONDS,
-                        JRaftExecutors.of(options.role())::execute));
+                        JRaftExecutors.of(replica.options().role())::execute));
     }
 
     @Override
@@ -206,7 +190,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public boolean lacksQuorumWithDiskSpace() {
-        Set<Long> low = connections.storesLowOnDiskSpace();
+        Set<Long> low = replica.connections().storesLowOnDiskSpace();
         if (low.isEmpty()) {
             return false;
         }
@@ -217,7 +201,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public List<RaftPeer> followersWithDiskSpace() {
-        Set<Long> low = connections.storesLowOnDiskSpace();
+        Set<Long> low = replica.connections().storesLowOnDiskSpace();
         return asLeader(Node::listAlivePeers).stream()
                 .filter(peer -> !peer.equals(self) && !low.contains(peer.storeId()))
                 .toList();
@@ -278,13 +262,18 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                 && running != null
                 && currentState.role() == GroupState.Role.LEADER
                 && running.isLeader(false) // becomes false before this node votes for another
-                && savedTerm.getAsLong() == currentState.term();
+                && savedTerm() == currentState.term();
     }
 
     @Override
     public long term() {
         long known = state.term();
-        return known != 0 ? known : savedTerm.getAsLong();
+        return known != 0 ? known : savedTerm();
+    }
+
+    /** Returns the highest term that this replica has seen. */
+    private long savedTerm() {
+        return log.hardState().term();
     }
 
     @Override
@@ -307,7 +296,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
             return CompletableFuture.failedFuture(statusMapper.closed());
         }
         RaftPeer leader = state.leader();
-        if (leader == null || (leader.equals(self) && !mayConfirmReads(this, savedTerm))) {
+        if (leader == null || (leader.equals(self) && !mayConfirmReads(this, this::savedTerm))) {
             return CompletableFuture.failedFuture(new NotLeaderException(null));
         }
         CompletableFuture<Long> read = new CompletableFuture<>();
@@ -473,9 +462,9 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      */
     private Duration warmTime(long storeId) {
         return transfers.wasRequestedIn(state.term())
-                        || connections.storesLowOnDiskSpace().contains(storeId)
+                        || replica.connections().storesLowOnDiskSpace().contains(storeId)
                 ? Duration.ZERO
-                : connections.connectedTime(storeId);
+                : replica.connections().connectedTime(storeId);
     }
 
     @Override
@@ -558,7 +547,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     public boolean hasLostQuorum() {
         return state.leader() == null
                 && System.nanoTime() - leaderKnownNanos
-                        > 3 * options.timing().electionTimeout().toNanos();
+                        > 3 * replica.options().timing().electionTimeout().toNanos();
     }
 
     /** Called when this replica has become the leader and its configuration is committed. */
@@ -595,7 +584,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     void fail(Throwable cause) {
         updateState(new GroupState(GroupState.Role.FAILED, null, state.term()));
-        onFatal.accept(cause);
+        replica.onFatal().accept(cause);
     }
 
     private CompletableFuture<Void> changeConfiguration(UnaryOperator<Configuration> to) {

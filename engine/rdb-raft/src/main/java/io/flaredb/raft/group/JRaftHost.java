@@ -14,6 +14,7 @@ import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.scheduler.BatchingExecutor;
 import io.flaredb.raft.snapshot.LogCompactionScheduler;
+import io.flaredb.raft.snapshot.ReplicaContext;
 import io.flaredb.raft.snapshot.SnapshotFetcher;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
 import io.flaredb.raft.snapshot.SnapshotManager;
@@ -106,13 +107,15 @@ public final class JRaftHost implements RaftHost {
 
     private volatile @Nullable RaftMetrics raftMetrics;
 
-    private JRaftHost(
+    /** Creates a host whose {@link LeaseVoteGuard} reads the given clock, in nanoseconds. */
+    public JRaftHost(
             StorageEngine engine,
             RaftOptions options,
             StoreAddresses addresses,
             ChannelCredentials credentials,
             Consumer<Throwable> onFatal,
             LongSupplier voteClock) {
+        JRaftExecutors.addFatalErrorHandler(onFatal);
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
@@ -172,19 +175,7 @@ public final class JRaftHost implements RaftHost {
             StoreAddresses addresses,
             ChannelCredentials credentials,
             Consumer<Throwable> onFatal) {
-        return open(engine, options, addresses, credentials, onFatal, System::nanoTime);
-    }
-
-    /** Creates a host whose {@link LeaseVoteGuard} reads the given clock, in nanoseconds. */
-    public static JRaftHost open(
-            StorageEngine engine,
-            RaftOptions options,
-            StoreAddresses addresses,
-            ChannelCredentials credentials,
-            Consumer<Throwable> onFatal,
-            LongSupplier voteClock) {
-        JRaftExecutors.addFatalErrorHandler(onFatal);
-        return new JRaftHost(engine, options, addresses, credentials, onFatal, voteClock);
+        return new JRaftHost(engine, options, addresses, credentials, onFatal, System::nanoTime);
     }
 
     /**
@@ -231,19 +222,14 @@ public final class JRaftHost implements RaftHost {
         String groupId = PeerIdCodec.groupId(options.clusterId(), region);
         JRaftExecutors.of(options.role()).registerGroup(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
-        SnapshotFetcher fetcher =
-                new SnapshotFetcher(region, self, options, engine.replicas(), machine, connections);
-        RaftLog log = engine.replicas().log(region);
+        var replica =
+                new ReplicaContext(
+                        region, self, options, engine.replicas(), machine, connections, onFatal);
+        SnapshotFetcher fetcher = new SnapshotFetcher(replica);
         JRaftGroup<R> group =
                 new JRaftGroup<>(
-                        region,
-                        self,
-                        options,
+                        replica,
                         machine,
-                        () -> log.hardState().term(),
-                        log::lastIndex,
-                        connections,
-                        onFatal,
                         () -> {
                             fetcher.close();
                             compactionScheduler.remove(region);
@@ -257,19 +243,15 @@ public final class JRaftHost implements RaftHost {
         if (raftMetrics != null) {
             raftMetrics.observe(group);
         }
-        SnapshotManager snapshots =
-                new SnapshotManager(
-                        region, engine.replicas(), options, fetcher, compactionScheduler, onFatal);
+        SnapshotManager snapshots = new SnapshotManager(replica, fetcher, compactionScheduler);
         snapshots.setSnapshotTask(() ->
                 group.snapshot().whenComplete((done, failure) -> snapshots.onSnapshotFinished()));
         compactionScheduler.add(region, group::isOnlyVoter, snapshots);
         if (engine.replicas().isInstalling(region)) {
             group.startAfter(
                     new SnapshotInstallRecovery(
-                            region,
-                            engine.replicas(),
+                            replica,
                             fetcher,
-                            machine,
                             () -> startNode(groupId, group, snapshots, initial),
                             group::fail));
         } else {

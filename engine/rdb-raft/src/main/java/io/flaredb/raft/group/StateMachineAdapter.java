@@ -185,7 +185,7 @@ final class StateMachineAdapter<R> implements StateMachine {
     @Override
     public boolean onSnapshotLoad(SnapshotReader reader) {
         try {
-            snapshots.load(reader, machine);
+            snapshots.load(reader);
             SnapshotMeta meta = reader.load();
             if (meta != null && meta.getOldPeersCount() > 0) {
                 // The snapshot was taken during joint consensus. JRaft reports the new
@@ -233,15 +233,10 @@ final class StateMachineAdapter<R> implements StateMachine {
     @Override
     public void onError(RaftException e) {
         // The exception's own message contains only the error type.
+        String cause = e.getType() + ": " + e.getStatus().getErrorMsg();
         group.fail(
                 new IllegalStateException(
-                        "replica %s of region %s: %s: %s"
-                                .formatted(
-                                        group.self(),
-                                        region,
-                                        e.getType(),
-                                        e.getStatus().getErrorMsg()),
-                        e));
+                        "replica %s of region %s: %s".formatted(group.self(), region, cause), e));
     }
 
     @Override

@@ -1,10 +1,7 @@
 package io.flaredb.raft.snapshot;
 
-import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.rpc.logging.LogBurstLimiter;
-import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.io.IOException;
@@ -46,17 +43,18 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
      * Replaces the region's data. The storage engine detects an interrupted install after a
      * restart.
      */
-    void install(ReplicaStorage replicas, RegionId region, StateMachine<?> machine) {
-        replicas.install(
-                region,
-                machine.range(),
-                snapshotFiles,
-                location.meta().getLastIncludedIndex(),
-                location.meta().toByteArray(),
-                () -> machine.onSnapshotInstalled(metadata));
+    void install(ReplicaContext replica) {
+        replica.storage()
+                .install(
+                        replica.region(),
+                        replica.machine().range(),
+                        snapshotFiles,
+                        location.meta().getLastIncludedIndex(),
+                        location.meta().toByteArray(),
+                        () -> replica.machine().onSnapshotInstalled(metadata));
         INSTALL_LOG.log(
                 "region {}: snapshot installed from store {} at index {}",
-                region,
+                replica.region(),
                 Long.toUnsignedString(location.peer().storeId()),
                 Long.toUnsignedString(snapshotFiles.applyState().appliedIndex()));
         delete(directory);

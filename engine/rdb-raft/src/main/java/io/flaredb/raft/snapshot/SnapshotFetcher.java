@@ -2,17 +2,12 @@ package io.flaredb.raft.snapshot;
 
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.RaftGrpc;
-import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.SnapshotLocation;
-import io.flaredb.raft.transport.ConnectionPool;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RemotingException;
 import io.flaredb.storage.NotWritableException;
-import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -29,12 +24,7 @@ public final class SnapshotFetcher implements AutoCloseable {
      */
     private static final long SIZE_CACHE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
-    private final RegionId region;
-    private final RaftPeer self;
-    private final RaftOptions options;
-    private final ReplicaStorage replicas;
-    private final StateMachine<?> machine;
-    private final ConnectionPool connections;
+    private final ReplicaContext replica;
 
     // Guarded by this.
     private @Nullable SnapshotReceiver lastReceiver; // the latest transfer requested by JRaft
@@ -42,23 +32,8 @@ public final class SnapshotFetcher implements AutoCloseable {
     private long tooLargeReplacedBytes; // the size of the data that it would have replaced
     private long tooLargeNanos; // System.nanoTime() at that rejection
 
-    public SnapshotFetcher(
-            RegionId region,
-            RaftPeer self,
-            RaftOptions options,
-            ReplicaStorage replicas,
-            StateMachine<?> machine,
-            ConnectionPool connections) {
-        this.region = region;
-        this.self = self;
-        this.options = options;
-        this.replicas = replicas;
-        this.machine = machine;
-        this.connections = connections;
-    }
-
-    RaftPeer self() {
-        return self;
+    public SnapshotFetcher(ReplicaContext replica) {
+        this.replica = replica;
     }
 
     /** Starts fetching a snapshot, or resumes a recently cancelled transfer. Never blocks. */
@@ -112,13 +87,15 @@ public final class SnapshotFetcher implements AutoCloseable {
      * attempt can fail before it contacts the sender.
      */
     private void checkSpace(long bytes) {
-        long replacedBytes = bytes == 0 ? 0 : replicas.approximateSizeBytes(machine.range());
+        long replacedBytes =
+                bytes == 0 ? 0 : replica.storage().approximateSizeBytes(replica.machine().range());
         try {
-            replicas.checkSpaceForSnapshot(bytes, replacedBytes);
+            replica.storage().checkSpaceForSnapshot(bytes, replacedBytes);
         } catch (NotWritableException e) {
             synchronized (this) {
                 if (bytes > 0) {
-                    LOG.warn("region {}: rejected a snapshot: {}", region, e.getMessage());
+                    LOG.warn(
+                            "region {}: rejected a snapshot: {}", replica.region(), e.getMessage());
                     tooLargeBytes = bytes;
                     tooLargeReplacedBytes = replacedBytes;
                     tooLargeNanos = System.nanoTime();
@@ -130,7 +107,7 @@ public final class SnapshotFetcher implements AutoCloseable {
 
     private synchronized void rejectIfKnownTooLarge() {
         if (tooLargeBytes > 0 && System.nanoTime() - tooLargeNanos < SIZE_CACHE_NANOS) {
-            replicas.checkSpaceForSnapshot(tooLargeBytes, tooLargeReplacedBytes);
+            replica.storage().checkSpaceForSnapshot(tooLargeBytes, tooLargeReplacedBytes);
         }
         tooLargeBytes = 0;
     }
@@ -139,10 +116,10 @@ public final class SnapshotFetcher implements AutoCloseable {
         return new SnapshotReceiver(
                 from,
                 expectedMeta,
-                () -> replicas.staging("in-" + self),
+                () -> replica.storage().staging("in-" + replica.self()),
                 this::checkSpace,
-                replicas.diskSpace()::hasSpaceForHistory,
-                machine::checkSnapshot);
+                replica.storage().diskSpace()::hasSpaceForHistory,
+                replica.machine()::checkSnapshot);
     }
 
     private SnapshotReceiver start(
@@ -151,16 +128,17 @@ public final class SnapshotFetcher implements AutoCloseable {
         try {
             rejectIfKnownTooLarge();
             RaftGrpc.RaftStub stub =
-                    connections
+                    replica.connections()
                             .stub(from.storeId())
-                            .withExecutor(JRaftExecutors.of(options.role())::execute);
+                            .withExecutor(JRaftExecutors.of(replica.options().role())::execute);
             stub.fetchRegion(
                     FetchRegionRequest.newBuilder()
-                            .setClusterId(options.clusterId())
-                            .setRegionId(region.value())
+                            .setClusterId(replica.options().clusterId())
+                            .setRegionId(replica.region().value())
                             .setPeerId(from.peerId())
                             .setMinIndex(minIndex)
-                            .setRecoveringStoreId(expectedMeta == null ? self().storeId() : 0)
+                            .setRecoveringStoreId(
+                                    expectedMeta == null ? replica.self().storeId() : 0)
                             .build(),
                     receiver);
         } catch (RemotingException | NotWritableException e) {

@@ -2,11 +2,8 @@ package io.flaredb.raft.snapshot;
 
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
-import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.util.LinkedHashSet;
 import java.util.Set;
@@ -31,10 +28,8 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotInstallRecovery.class);
     private static final long RETRY_MILLIS = 500;
 
-    private final RegionId region;
-    private final ReplicaStorage replicas;
+    private final ReplicaContext replica;
     private final SnapshotFetcher fetcher;
-    private final StateMachine<?> machine;
     private final Runnable onRecovered;
     private final Consumer<Throwable> onFailure;
     private final CountDownLatch closing = new CountDownLatch(1);
@@ -44,26 +39,21 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     /**
      * Creates a recovery that has not been started.
      *
-     * @param machine supplies peers to try in addition to those in the last snapshot
      * @param onRecovered starts the replica after a successful recovery
      */
     public SnapshotInstallRecovery(
-            RegionId region,
-            ReplicaStorage replicas,
+            ReplicaContext replica,
             SnapshotFetcher fetcher,
-            StateMachine<?> machine,
             Runnable onRecovered,
             Consumer<Throwable> onFailure) {
-        this.region = region;
-        this.replicas = replicas;
+        this.replica = replica;
         this.fetcher = fetcher;
-        this.machine = machine;
         this.onRecovered = onRecovered;
         this.onFailure = onFailure;
         this.thread =
                 Thread.ofPlatform()
                         .daemon()
-                        .name("raft-snapshot-recovery-" + region.value())
+                        .name("raft-snapshot-recovery-" + replica.region().value())
                         .unstarted(this::run);
     }
 
@@ -87,7 +77,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     private void run() {
         LOG.info(
                 "region {}: fetching a snapshot, because the replica is damaged, its install was interrupted, or it missed a split",
-                region);
+                replica.region());
         try {
             while (!tryRestoreFromAnyPeer()) {
                 if (closing.await(RETRY_MILLIS, TimeUnit.MILLISECONDS)) {
@@ -107,7 +97,9 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     private boolean tryRestoreFromAnyPeer() throws InterruptedException {
         Set<RaftPeer> members = members();
         if (members.isEmpty()) {
-            LOG.warn("region {}: no other member is known to fetch a snapshot from", region);
+            LOG.warn(
+                    "region {}: no other member is known to fetch a snapshot from",
+                    replica.region());
         }
         for (RaftPeer member : members) {
             if (closing.getCount() == 0) {
@@ -122,12 +114,12 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
             ReceivedSnapshot fetched = receiver.getReader();
             // An older range may include keys that now belong to another replica on this store.
             if (fetched != null && !hasOlderRange(fetched)) {
-                fetched.install(replicas, region, machine);
+                fetched.install(replica);
                 return true;
             }
             LOG.info(
                     "region {}: failed to fetch a snapshot from peer {}: {}",
-                    region,
+                    replica.region(),
                     member,
                     fetched == null ? receiver.getErrorMsg() : "its key range is outdated");
         }
@@ -135,12 +127,15 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     }
 
     private boolean hasOlderRange(ReceivedSnapshot fetched) {
-        return replicas.applyState(region).bounds().isNewerThan(fetched.applyState().bounds());
+        return replica.storage()
+                .applyState(replica.region())
+                .bounds()
+                .isNewerThan(fetched.applyState().bounds());
     }
 
     /** Returns the lowest snapshot index that leaves no gap before the existing log. */
     private long minIndex() {
-        RaftLog log = replicas.log(region);
+        RaftLog log = replica.log();
         byte[] encodedMeta = log.snapshot();
         long snapshotIndex =
                 encodedMeta == null
@@ -150,13 +145,13 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     }
 
     private Set<RaftPeer> members() {
-        Set<RaftPeer> peers = new LinkedHashSet<>(machine.lastKnownPeers());
-        byte[] encodedMeta = replicas.log(region).snapshot();
+        Set<RaftPeer> peers = new LinkedHashSet<>(replica.machine().lastKnownPeers());
+        byte[] encodedMeta = replica.log().snapshot();
         if (encodedMeta != null) {
             SnapshotMeta meta = MetadataSnapshot.parse(encodedMeta);
             meta.getPeersList().forEach(name -> peers.add(PeerIdCodec.parse(name)));
         }
-        peers.remove(fetcher.self());
+        peers.remove(replica.self());
         return peers;
     }
 }

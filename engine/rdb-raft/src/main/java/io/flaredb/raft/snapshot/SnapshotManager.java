@@ -1,7 +1,5 @@
 package io.flaredb.raft.snapshot;
 
-import io.flaredb.raft.RaftOptions;
-import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.shaded.jraft.Closure;
@@ -13,13 +11,10 @@ import io.flaredb.shaded.jraft.storage.SnapshotThrottle;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
-import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -59,13 +54,10 @@ public final class SnapshotManager implements SnapshotStorage {
      */
     private static final int MAX_HELD_LOG_FACTOR = 64;
 
-    private final RegionId region;
+    private final ReplicaContext replica;
     private final RaftLog log;
-    private final ReplicaStorage replicas;
-    private final RaftOptions options;
     private final SnapshotFetcher fetcher;
     private final LogCompactionScheduler compactionScheduler;
-    private final Consumer<Throwable> onFatal;
     private final AtomicInteger compactionHolds = new AtomicInteger();
     private final long thresholdBytes;
     private Runnable snapshotTask = () -> {};
@@ -76,30 +68,20 @@ public final class SnapshotManager implements SnapshotStorage {
     private long bytesSinceSnapshot;
     private long slowNanosSinceSnapshot;
 
-    /**
-     * Creates the snapshot storage of one region.
-     *
-     * @param onFatal called if the saved snapshot metadata cannot be read
-     */
+    /** Creates the snapshot storage of one region. */
     public SnapshotManager(
-            RegionId region,
-            ReplicaStorage replicas,
-            RaftOptions options,
+            ReplicaContext replica,
             SnapshotFetcher fetcher,
-            LogCompactionScheduler compactionScheduler,
-            Consumer<Throwable> onFatal) {
-        this.region = region;
-        this.log = replicas.log(region);
-        this.replicas = replicas;
+            LogCompactionScheduler compactionScheduler) {
+        this.replica = replica;
+        this.log = replica.log();
         this.thresholdBytes =
                 Math.clamp(
-                        replicas.diskSpace().diskBytes() / THRESHOLDS_PER_DISK,
+                        replica.storage().diskSpace().diskBytes() / THRESHOLDS_PER_DISK,
                         MIN_EARLY_COMPACTION_BYTES,
                         COMPACTION_THRESHOLD_BYTES);
-        this.options = options;
         this.fetcher = fetcher;
         this.compactionScheduler = compactionScheduler;
-        this.onFatal = onFatal;
     }
 
     /**
@@ -149,18 +131,18 @@ public final class SnapshotManager implements SnapshotStorage {
         if (!snapshotRequested
                 && (compactionHolds.get() == 0
                         || exceedsThreshold(MAX_HELD_LOG_FACTOR)
-                        || !replicas.hasAmpleSpace())) {
+                        || !replica.storage().hasAmpleSpace())) {
             snapshotRequested = true;
             entriesSinceSnapshot = 0;
             bytesSinceSnapshot = 0;
             slowNanosSinceSnapshot = 0;
             // Use another thread, because JRaft would wait for the apply thread.
-            JRaftExecutors.of(options.role()).execute(snapshotTask);
+            JRaftExecutors.of(replica.options().role()).execute(snapshotTask);
         }
     }
 
     private boolean exceedsThreshold(int factor) {
-        return entriesSinceSnapshot / factor >= options.snapshotAfterEntries()
+        return entriesSinceSnapshot / factor >= replica.options().snapshotAfterEntries()
                 || bytesSinceSnapshot / factor >= thresholdBytes
                 || slowNanosSinceSnapshot / factor >= MAX_REPLAY_NANOS;
     }
@@ -177,29 +159,32 @@ public final class SnapshotManager implements SnapshotStorage {
         CompletableFuture.delayedExecutor(
                         FLUSH_DELAY_MILLIS,
                         TimeUnit.MILLISECONDS,
-                        JRaftExecutors.of(options.role())::flush)
+                        JRaftExecutors.of(replica.options().role())::flush)
                 .execute(() -> done.run(flush(index)));
     }
 
     private Status flush(long index) {
         try {
-            replicas.flush(region, index);
+            replica.storage().flush(replica.region(), index);
             return Status.OK();
         } catch (RuntimeException e) {
-            LOG.error("region {}: failed to flush applied data: {}", region, e.getMessage());
+            LOG.error(
+                    "region {}: failed to flush applied data: {}",
+                    replica.region(),
+                    e.getMessage());
             return new Status(RaftError.EIO, "%s", String.valueOf(e.getMessage()));
         } catch (Error e) { // For example, the embedding application is temporarily out of memory.
             LOG.warn(
                     "region {}: failed to flush applied data; the next snapshot will retry",
-                    region,
+                    replica.region(),
                     e);
             return new Status(RaftError.EINTERNAL, "%s", String.valueOf(e));
         }
     }
 
-    public void load(SnapshotReader reader, StateMachine<?> machine) {
+    public void load(SnapshotReader reader) {
         if (reader instanceof ReceivedSnapshot fetched) {
-            fetched.install(replicas, region, machine);
+            fetched.install(replica);
         }
         // A local snapshot needs no loading: its data is already in the storage engine.
     }
@@ -232,10 +217,10 @@ public final class SnapshotManager implements SnapshotStorage {
                     ? null
                     : new MetadataSnapshot.Reader(
                             new SnapshotLocation(
-                                    fetcher.self(), MetadataSnapshot.parse(encodedMeta)));
+                                    replica.self(), MetadataSnapshot.parse(encodedMeta)));
         } catch (RuntimeException e) {
             // JRaft would ignore the exception and abandon the follower that needs the snapshot.
-            onFatal.accept(e);
+            replica.onFatal().accept(e);
             throw e;
         }
     }

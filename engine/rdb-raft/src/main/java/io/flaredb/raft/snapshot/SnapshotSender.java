@@ -314,24 +314,18 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             }
             bytes += data.remaining();
             crc.update(data.duplicate());
-            send(
-                    FetchRegionResponse.newBuilder()
-                            .setChunk(
-                                    RegionChunk.newBuilder()
-                                            .setColumnFamily(family.familyName())
-                                            .setFile(file)
-                                            .setData(ByteString.copyFrom(data)))
-                            .build());
+            var chunk =
+                    RegionChunk.newBuilder()
+                            .setColumnFamily(family.familyName())
+                            .setFile(file)
+                            .setData(ByteString.copyFrom(data));
+            send(FetchRegionResponse.newBuilder().setChunk(chunk).build());
         }
 
         void finish() throws IOException, InterruptedException {
-            send(
-                    FetchRegionResponse.newBuilder()
-                            .setTrailer(
-                                    RegionTrailer.newBuilder()
-                                            .setSizeBytes(bytes)
-                                            .setCrc32C((int) crc.getValue()))
-                            .build());
+            var end =
+                    RegionTrailer.newBuilder().setSizeBytes(bytes).setCrc32C((int) crc.getValue());
+            send(FetchRegionResponse.newBuilder().setTrailer(end).build());
             responses.onCompleted();
         }
 

@@ -56,18 +56,10 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
                 && ((Node) group).getOptions() instanceof TransportOptions options
                 && !options.hasSpaceFor(request)) {
             // Not EBUSY, which would make the leader retain its log for this replica.
-            return RpcFactoryHelper.responseFactory()
-                    .newResponse(
-                            AppendEntriesResponse.getDefaultInstance(),
-                            RaftError.EAGAIN,
-                            "the disk is full");
+            return error(RaftError.EAGAIN, "the disk is full");
         }
         if (!FrameTypes.isHeartbeat(request) && isTooFarBehind((Node) group, request)) {
-            return RpcFactoryHelper.responseFactory()
-                    .newResponse(
-                            AppendEntriesResponse.getDefaultInstance(),
-                            RaftError.EBUSY,
-                            "too many entries are waiting to be applied");
+            return error(RaftError.EBUSY, "too many entries are waiting to be applied");
         }
         // null if the response is asynchronous
         Message response = group.handleAppendEntriesRequest(request, done);
@@ -80,6 +72,11 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
             }
         }
         return response;
+    }
+
+    private static Message error(RaftError code, String message) {
+        return RpcFactoryHelper.responseFactory()
+                .newResponse(AppendEntriesResponse.getDefaultInstance(), code, message);
     }
 
     /**

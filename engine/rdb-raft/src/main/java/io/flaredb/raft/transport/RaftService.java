@@ -290,7 +290,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
 
     private void dispatch(Frame frame, FrameSender out) throws InvalidProtocolBufferException {
         Message request = FrameTypes.parseRequest(frame.getType(), frame.getMessage());
-        RpcContext context = new ResponseContext(frame, out, lowDiskSpace, lagMillis.getAsInt());
+        RpcContext context = responderOf(frame, out);
         FrameTypes.Recipient recipient = FrameTypes.recipientOf(request);
         InboundGroup group = groups.get(recipient.groupId());
         if (group == null || !group.peerId().equals(recipient.peerId())) {
@@ -308,11 +308,10 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             switch (frame.getType()) {
                 case FRAME_TYPE_APPEND_ENTRIES ->
                         dispatchAppendEntries((AppendEntriesRequest) request, group, context);
-                case FRAME_TYPE_VOTE ->
-                        submit(
-                                group.votes(),
-                                new GuardedVoteContext(context, recipient.groupId(), voteGuard),
-                                request);
+                case FRAME_TYPE_VOTE -> {
+                    Responder guarded = vote -> context.sendResponse(guardLease(vote, recipient));
+                    submit(group.votes(), guarded, request);
+                }
                 case FRAME_TYPE_TRANSFER_VOTE -> submit(group.votes(), context, request);
                 case FRAME_TYPE_TIMEOUT_NOW -> {
                     TimeoutNowRequest transfer = (TimeoutNowRequest) request;
@@ -417,58 +416,43 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
         return Thread.ofPlatform().daemon().name(name + "-", 1).factory();
     }
 
-    /** Sends the response to a request on the stream that delivered it. */
-    private record ResponseContext(
-            Frame request, FrameSender out, BooleanSupplier lowDiskSpace, int lagMillis)
-            implements RpcContext {
-        @Override
-        public void sendResponse(Object response) {
-            out.send(
-                    Frame.newBuilder()
-                            .setCall(request.getCall())
-                            .setLagMs(lagMillis)
-                            .setLowDiskSpace(lowDiskSpace.getAsBoolean())
-                            .setType(FrameTypes.ofResponse(request.getType(), response))
-                            .setMessage(((Message) response).toByteString())
-                            .build());
-        }
+    /** Returns a context that sends the response on the stream that delivered the request. */
+    private Responder responderOf(Frame request, FrameSender out) {
+        int lag = lagMillis.getAsInt();
+        return response ->
+                out.send(
+                        Frame.newBuilder()
+                                .setCall(request.getCall())
+                                .setLagMs(lag)
+                                .setLowDiskSpace(lowDiskSpace.getAsBoolean())
+                                .setType(FrameTypes.ofResponse(request.getType(), response))
+                                .setMessage(((Message) response).toByteString())
+                                .build());
+    }
 
+    /**
+     * Turns a granted vote into a rejection if the group has an active leader. The check follows
+     * the vote, so that every earlier response to the leader is taken into account.
+     */
+    private Object guardLease(Object response, FrameTypes.Recipient voter) {
+        return response instanceof RequestVoteResponse vote
+                        && vote.getGranted()
+                        && voteGuard.hasActiveLeader(voter.groupId())
+                ? vote.toBuilder().setGranted(false).build()
+                : response;
+    }
+
+    /** The part of JRaft's context that its request processors use here. */
+    @FunctionalInterface
+    private interface Responder extends RpcContext {
         @Override
-        public @Nullable Connection getConnection() {
+        default @Nullable Connection getConnection() {
             return null; // used only by JRaft's AppendEntries processor, which is replaced
         }
 
         @Override
-        public String getRemoteAddress() {
+        default String getRemoteAddress() {
             return "";
-        }
-    }
-
-    /** Turns a granted vote into a rejection if the group has an active leader. */
-    private record GuardedVoteContext(RpcContext candidate, String group, LeaseVoteGuard voteGuard)
-            implements RpcContext {
-        @Override
-        public void sendResponse(Object response) {
-            // Check after the vote, so that every earlier response to the leader is taken into
-            // account.
-            boolean violatesLease =
-                    response instanceof RequestVoteResponse vote
-                            && vote.getGranted()
-                            && voteGuard.hasActiveLeader(group);
-            candidate.sendResponse(
-                    violatesLease
-                            ? ((RequestVoteResponse) response).toBuilder().setGranted(false).build()
-                            : response);
-        }
-
-        @Override
-        public @Nullable Connection getConnection() {
-            return candidate.getConnection();
-        }
-
-        @Override
-        public String getRemoteAddress() {
-            return candidate.getRemoteAddress();
         }
     }
 }

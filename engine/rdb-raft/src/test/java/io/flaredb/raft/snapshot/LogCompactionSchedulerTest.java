@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.storage.RegionId;
@@ -75,17 +76,21 @@ class LogCompactionSchedulerTest {
     void compactsAShortLogThatIsSlowToApply() {
         var snapshots =
                 new SnapshotManager(
-                        BUSY,
-                        cluster.store(1).engine.replicas(),
-                        new RaftOptions(
-                                1,
-                                1,
-                                RaftTiming.of(Duration.ofSeconds(1)),
-                                100_000,
-                                HostRole.STORE),
+                        new ReplicaContext(
+                                BUSY,
+                                new RaftPeer(1, 1),
+                                new RaftOptions(
+                                        1,
+                                        1,
+                                        RaftTiming.of(Duration.ofSeconds(1)),
+                                        100_000,
+                                        HostRole.STORE),
+                                cluster.store(1).engine.replicas(),
+                                null,
+                                null,
+                                unused -> {}),
                         null,
-                        new LogCompactionScheduler(),
-                        unused -> {});
+                        new LogCompactionScheduler());
         CompletableFuture<Boolean> requested = new CompletableFuture<>();
         snapshots.setSnapshotTask(() -> requested.complete(true));
 

@@ -54,7 +54,7 @@ public final class TestStore implements AutoCloseable {
         id = options.storeId();
         engine = StorageEngine.open(dir, SMALL);
         host =
-                JRaftHost.open(
+                new JRaftHost(
                         engine,
                         options,
                         addresses::get,

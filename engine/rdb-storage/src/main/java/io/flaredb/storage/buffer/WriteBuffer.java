@@ -57,15 +57,7 @@ public final class WriteBuffer implements AutoCloseable {
      *
      * @param drainThresholdBytes the size at which a background drain starts
      */
-    public WriteBuffer(Destination rocks, long drainThresholdBytes) {
-        this(
-                rocks,
-                drainThresholdBytes,
-                Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
-    }
-
-    /** Creates a buffer with a custom thread factory, for tests. */
-    WriteBuffer(Destination rocks, long drainThresholdBytes, ThreadFactory threads) {
+    public WriteBuffer(Destination rocks, long drainThresholdBytes, ThreadFactory threads) {
         this.rocks = rocks;
         this.drainThresholdBytes = drainThresholdBytes;
         this.drainExecutor = Executors.newSingleThreadExecutor(threads);

@@ -9,9 +9,4 @@ import org.jspecify.annotations.Nullable;
  * @param version unsigned, never 0
  * @param expiry null if the key is permanent
  */
-public record CasEntry(Bytes key, long version, Bytes value, @Nullable KeyExpiry expiry) {
-    /** Creates the entry of a permanent key. */
-    public CasEntry(Bytes key, long version, Bytes value) {
-        this(key, version, value, null);
-    }
-}
+public record CasEntry(Bytes key, long version, Bytes value, @Nullable KeyExpiry expiry) {}

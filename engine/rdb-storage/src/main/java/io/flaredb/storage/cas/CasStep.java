@@ -32,12 +32,7 @@ public sealed interface CasStep {
 
     /** Writes {@code value} if the key has the expected version. */
     record Swap(Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry)
-            implements Conditional, Write {
-        /** Creates a step that keeps the key's expiry. */
-        public Swap(Bytes key, long expectedVersion, Bytes value) {
-            this(key, expectedVersion, value, ExpiryChange.KEEP);
-        }
-    }
+            implements Conditional, Write {}
 
     /** Writes {@code value} regardless of the key's version. */
     record Put(Bytes key, Bytes value, ExpiryChange expiry) implements Write {}

@@ -9,9 +9,4 @@ import org.jspecify.annotations.Nullable;
  * @param version unsigned, never 0
  * @param expiry null if the key is permanent
  */
-public record CasValue(long version, Bytes value, @Nullable KeyExpiry expiry) {
-    /** Creates the value of a permanent key. */
-    public CasValue(long version, Bytes value) {
-        this(version, value, null);
-    }
-}
+public record CasValue(long version, Bytes value, @Nullable KeyExpiry expiry) {}

@@ -42,6 +42,11 @@ public final class PinnedRange implements KvView, AutoCloseable {
                     .toList();
         }
 
+        /** Returns a copy that must be closed separately. */
+        Part shared() {
+            return new Part(range, new PinnedView(view), timeMillis);
+        }
+
         /** Returns the keys before the first one of another part. */
         List<Bytes> leading(List<Bytes> keys) {
             return keys.stream().takeWhile(range::contains).toList();
@@ -70,14 +75,7 @@ public final class PinnedRange implements KvView, AutoCloseable {
 
     /** Returns a range that this one covers. It must be closed separately. */
     public PinnedRange slice(KeyRange range) {
-        return new PinnedRange(
-                partsIn(range).stream()
-                        .map(part ->
-                                new Part(
-                                        part.range(),
-                                        new PinnedView(part.view()),
-                                        part.timeMillis()))
-                        .toList());
+        return new PinnedRange(partsIn(range).stream().map(Part::shared).toList());
     }
 
     /** Returns the union with the adjacent range on the right. It takes ownership of both. */

@@ -430,20 +430,15 @@ public final class ReplicaStorage {
             throw new IllegalStateException("the snapshot is not newer than the replica");
         }
         KeyRange range = snapshot.rangeOr(own.range());
-        KeyRange allowed =
-                frozenIn(range, region).values().stream()
-                        .map(ApplyState::bounds)
-                        .filter(source ->
-                                next.isNewerThan(source)
-                                        && source.range()
-                                                .startInclusive()
-                                                .equals(own.range().endExclusive()))
-                        .map(source ->
-                                new KeyRange(
-                                        own.range().startInclusive(),
-                                        source.range().endExclusive()))
-                        .findAny()
-                        .orElse(own.range());
+        KeyRange allowed = own.range();
+        for (ApplyState source : frozenIn(range, region).values()) {
+            KeyRange keys = source.bounds().range();
+            if (next.isNewerThan(source.bounds())
+                    && keys.startInclusive().equals(own.range().endExclusive())) {
+                allowed = new KeyRange(own.range().startInclusive(), keys.endExclusive());
+                break;
+            }
+        }
         if (!allowed.intersect(range).equals(range)) {
             throw new IllegalStateException("the snapshot has keys that the replica does not own");
         }

@@ -35,7 +35,6 @@ import org.rocksdb.ColumnFamilyDescriptor;
 import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.ColumnFamilyOptions;
 import org.rocksdb.CompactRangeOptions;
-import org.rocksdb.DBOptions;
 import org.rocksdb.FlushOptions;
 import org.rocksdb.IngestExternalFileOptions;
 import org.rocksdb.Options;
@@ -111,7 +110,11 @@ public final class RocksStore implements AutoCloseable {
                         space::makeRoomForRetry,
                         System::nanoTime);
         this.cache = cache;
-        this.buffered = new WriteBuffer(this::writeDrained, drainThresholdBytes);
+        this.buffered =
+                new WriteBuffer(
+                        this::writeDrained,
+                        drainThresholdBytes,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
     }
 
     /**
@@ -120,26 +123,17 @@ public final class RocksStore implements AutoCloseable {
      * @param cache kept coherent with the database, but not closed with it
      */
     public static RocksStore open(DataDirectory directory, StorageOptions options, RowCache cache) {
-        return open(directory, options, cache, RocksDB::open);
+        return open(directory, options, cache, /* readOnly= */ false);
     }
 
     /** Opens the database like {@link #open}, but without modifying any file. */
     public static RocksStore openReadOnly(
             DataDirectory directory, StorageOptions options, RowCache cache) {
-        return open(directory, options, cache, RocksDB::openReadOnly);
-    }
-
-    private interface Opener {
-        RocksDB open(
-                DBOptions options,
-                String path,
-                List<ColumnFamilyDescriptor> families,
-                List<ColumnFamilyHandle> handles)
-                throws RocksDBException;
+        return open(directory, options, cache, /* readOnly= */ true);
     }
 
     private static RocksStore open(
-            DataDirectory directory, StorageOptions options, RowCache cache, Opener opener) {
+            DataDirectory directory, StorageOptions options, RowCache cache, boolean readOnly) {
         List<ColumnFamily> present = presentFamilies(directory);
         RocksOptionsFactory rocksOptions = new RocksOptionsFactory(options, directory.diskBytes());
         try {
@@ -149,16 +143,18 @@ public final class RocksStore implements AutoCloseable {
                         new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family()));
             }
             List<ColumnFamilyHandle> handles = new ArrayList<>();
+            String path = directory.path().toString();
+            RocksDB rocks =
+                    readOnly
+                            ? RocksDB.openReadOnly(
+                                    rocksOptions.database(), path, descriptors, handles)
+                            : RocksDB.open(rocksOptions.database(), path, descriptors, handles);
             RocksStore database =
                     new RocksStore(
                             directory.path(),
                             new DiskSpaceMonitor(directory, options),
                             rocksOptions,
-                            opener.open(
-                                    rocksOptions.database(),
-                                    directory.path().toString(),
-                                    descriptors,
-                                    handles),
+                            rocks,
                             cache,
                             options.drainThresholdBytes(HeapBudget.WRITE_BUFFER.bytes()));
             for (int i = 0; i < present.size(); i++) {

@@ -34,7 +34,11 @@ class WriteBufferTest {
     private static final long NO_AUTO_DRAIN = Long.MAX_VALUE / 4;
 
     private final List<List<Mutation>> written = new ArrayList<>();
-    private WriteBuffer buffer = new WriteBuffer(inOrder -> written.add(inOrder), NO_AUTO_DRAIN);
+    private WriteBuffer buffer =
+            new WriteBuffer(
+                    inOrder -> written.add(inOrder),
+                    NO_AUTO_DRAIN,
+                    Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
 
     @AfterEach
     void close() {
@@ -115,7 +119,8 @@ class WriteBufferTest {
                             buffer.add(List.of(deletion("b"), raw("c", "2")));
                             taken.add(buffer.snapshot());
                         },
-                        NO_AUTO_DRAIN);
+                        NO_AUTO_DRAIN,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         buffer.add(List.of(raw("a", "1"), raw("b", "1"), raw("d", "1")));
         BufferSnapshot before = buffer.snapshot();
         assertThat(buffer.hasDrainedSince(before)).isFalse();
@@ -146,7 +151,8 @@ class WriteBufferTest {
                         inOrder -> {
                             throw new RocksDBException("no");
                         },
-                        NO_AUTO_DRAIN);
+                        NO_AUTO_DRAIN,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         buffer.add(List.of(raw("a", "1")));
         assertThatThrownBy(buffer::drain).hasMessage("no");
         assertThat(find("a")).isEqualTo("a=1");
@@ -166,7 +172,8 @@ class WriteBufferTest {
                             }
                             written.add(inOrder);
                         },
-                        NO_AUTO_DRAIN);
+                        NO_AUTO_DRAIN,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         buffer.add(List.of(raw("a", "1")));
         assertThatThrownBy(buffer::drain).isInstanceOf(OutOfMemoryError.class);
         buffer.add(List.of(raw("b", "1")));
@@ -225,7 +232,8 @@ class WriteBufferTest {
                 new WriteBuffer(
                         inOrder ->
                                 inOrder.forEach(change -> rocks.put(change.key(), number(change))),
-                        100_000);
+                        100_000,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         int keysPerWriter = 50_000;
         try (ExecutorService writers = Executors.newFixedThreadPool(4)) {
             for (String writer : List.of("a", "b", "c", "d")) {
@@ -253,7 +261,8 @@ class WriteBufferTest {
                             awaitQuietly(resume);
                             written.add(inOrder);
                         },
-                        1_000);
+                        1_000,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         buffer.add(List.of(raw("a", "x".repeat(1_000)))); // reaches the drain threshold
         draining.await();
         buffer.add(List.of(raw("b", "y".repeat(2_000)))); // reaches the backpressure limit
@@ -290,7 +299,8 @@ class WriteBufferTest {
                 new WriteBuffer(
                         inOrder ->
                                 inOrder.forEach(change -> rocks.put(change.key(), number(change))),
-                        2_000);
+                        2_000,
+                        Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
         AtomicBoolean done = new AtomicBoolean();
         Random random = new Random(seed);
         List<Bytes> keys = new ArrayList<>();

@@ -16,7 +16,7 @@ final class CasRecordTest {
 
     @Test
     void recordEncodingIsStable() {
-        assertThat(hex(new CasValue(2, VALUE))).isEqualTo("0000000000000002" + "76");
+        assertThat(hex(new CasValue(2, VALUE, null))).isEqualTo("0000000000000002" + "76");
         assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Deadline(258))))
                 .isEqualTo("0000000000000000" + "0000000000000002" + "010000000000000102" + "76");
         assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Attached(Bytes.wrap(new byte[16])))))

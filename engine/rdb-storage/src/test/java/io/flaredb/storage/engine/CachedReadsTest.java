@@ -60,7 +60,7 @@ final class CachedReadsTest extends EngineFixture {
     }
 
     private static CasValue record(long version) {
-        return new CasValue(version, KEY);
+        return new CasValue(version, KEY, null);
     }
 
     private static Bytes stored(long version) {
@@ -103,7 +103,7 @@ final class CachedReadsTest extends EngineFixture {
         }
         assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("new"));
         assertThat(engine.get(Bytes.utf8("gone"))).isNull();
-        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, Bytes.utf8("new")));
+        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, Bytes.utf8("new"), null));
     }
 
     @Test
@@ -175,7 +175,7 @@ final class CachedReadsTest extends EngineFixture {
     private void readAll() {
         assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("old"));
         assertThat(engine.get(Bytes.utf8("gone"))).isEqualTo(Bytes.utf8("old"));
-        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, Bytes.utf8("old")));
+        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, Bytes.utf8("old"), null));
     }
 
     @Test

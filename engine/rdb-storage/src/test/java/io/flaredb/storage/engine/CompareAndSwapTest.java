@@ -25,7 +25,7 @@ final class CompareAndSwapTest extends EngineFixture {
     void createsAnAbsentKeyAtVersionOne() {
         assertThat(swap("k", 0, "a")).isEqualTo(new CasOutcome.Swapped(1));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
-                .isEqualTo(new CasValue(1, Bytes.utf8("a")));
+                .isEqualTo(new CasValue(1, Bytes.utf8("a"), null));
     }
 
     @Test
@@ -33,7 +33,7 @@ final class CompareAndSwapTest extends EngineFixture {
         swap("k", 0, "a");
         assertThat(swap("k", 1, "b")).isEqualTo(new CasOutcome.Swapped(2));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
-                .isEqualTo(new CasValue(2, Bytes.utf8("b")));
+                .isEqualTo(new CasValue(2, Bytes.utf8("b"), null));
     }
 
     @Test
@@ -43,7 +43,7 @@ final class CompareAndSwapTest extends EngineFixture {
         }
         assertThat(swap("k", 5, "late")).isEqualTo(conflict(10, "v9"));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
-                .isEqualTo(new CasValue(10, Bytes.utf8("v9")));
+                .isEqualTo(new CasValue(10, Bytes.utf8("v9"), null));
     }
 
     @Test
@@ -113,7 +113,7 @@ final class CompareAndSwapTest extends EngineFixture {
                                 batch.compareAndSwap(key, 0, Bytes.utf8("first")),
                                 batch.compareAndSwap(key, 0, Bytes.utf8("second"))));
         assertThat(outcomes).containsExactly(new CasOutcome.Swapped(1), conflict(1, "first"));
-        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, Bytes.utf8("first")));
+        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, Bytes.utf8("first"), null));
     }
 
     @Test
@@ -171,7 +171,7 @@ final class CompareAndSwapTest extends EngineFixture {
         write(batch -> batch.delete(Bytes.utf8("k")));
         assertThat(engine.get(Bytes.utf8("k"))).isNull();
         assertThat(engine.getVersioned(Bytes.utf8("k")))
-                .isEqualTo(new CasValue(1, Bytes.utf8("swapped")));
+                .isEqualTo(new CasValue(1, Bytes.utf8("swapped"), null));
     }
 
     @Test
@@ -187,7 +187,7 @@ final class CompareAndSwapTest extends EngineFixture {
                 dir,
                 ColumnFamily.CAS,
                 Bytes.utf8("k"),
-                CasRecord.encode(new CasValue(-1, Bytes.utf8("last"))));
+                CasRecord.encode(new CasValue(-1, Bytes.utf8("last"), null)));
         engine = StorageEngine.open(dir, SMALL);
         assertThatThrownBy(() -> swap("k", -1, "more"))
                 .isInstanceOf(IllegalArgumentException.class)
@@ -206,7 +206,7 @@ final class CompareAndSwapTest extends EngineFixture {
                 dir,
                 ColumnFamily.CAS,
                 Bytes.utf8("k"),
-                CasRecord.encode(new CasValue(Long.MAX_VALUE, Bytes.utf8("a"))));
+                CasRecord.encode(new CasValue(Long.MAX_VALUE, Bytes.utf8("a"), null)));
         engine = StorageEngine.open(dir, SMALL);
         assertThat(swap("k", Long.MAX_VALUE, "b"))
                 .isEqualTo(new CasOutcome.Swapped(Long.MIN_VALUE));
@@ -227,7 +227,7 @@ final class CompareAndSwapTest extends EngineFixture {
         reopen();
 
         assertThat(engine.compareAndSwap(key, 1, Bytes.utf8("c"))).isEqualTo(conflict(2, "b"));
-        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(2, Bytes.utf8("b")));
+        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(2, Bytes.utf8("b"), null));
     }
 
     @Test
@@ -253,8 +253,8 @@ final class CompareAndSwapTest extends EngineFixture {
         swap("c", 1, "3");
         put("b", "raw");
         List<Bytes> keys = List.of(Bytes.utf8("c"), Bytes.utf8("b"), Bytes.utf8("a"));
-        CasEntry c = new CasEntry(Bytes.utf8("c"), 2, Bytes.utf8("3"));
-        CasEntry a = new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("1"));
+        CasEntry c = new CasEntry(Bytes.utf8("c"), 2, Bytes.utf8("3"), null);
+        CasEntry a = new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("1"), null);
 
         assertThat(engine.getAllVersioned(keys, 20)).isEqualTo(new BatchPage<>(List.of(c, a), 3));
         assertThat(engine.getAllVersioned(keys, 19)).isEqualTo(new BatchPage<>(List.of(c), 2));

@@ -92,7 +92,7 @@ final class RawEntryTest extends EngineFixture {
         write(batch -> batch.compareAndSwap(key, 0, value));
         reopen();
         assertThat(engine.get(key)).isEqualTo(value);
-        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, value));
+        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, value, null));
     }
 
     @Test

@@ -33,7 +33,7 @@ final class ReadsFromMemoryTest extends EngineFixture {
                 .isNull();
         for (int i = 0; i < RECORDS; i++) {
             Bytes key = Bytes.utf8("k" + i);
-            CasValue versioned = new CasValue(1, Bytes.utf8("v" + i));
+            CasValue versioned = new CasValue(1, Bytes.utf8("v" + i), null);
             assertThat(engine.get(key)).isEqualTo(Bytes.utf8("v" + i));
             assertThat(engine.getFromMemory(key)).isEqualTo(Bytes.utf8("v" + i));
             assertThat(engine.getVersioned(key)).isEqualTo(versioned);

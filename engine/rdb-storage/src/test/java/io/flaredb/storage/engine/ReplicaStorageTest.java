@@ -141,7 +141,7 @@ class ReplicaStorageTest extends EngineFixture {
         Bytes value = applied == 0 ? null : Bytes.utf8(Long.toString(applied));
         assertThat(engine.get(ReplicaWriterProcess.RAW_KEY)).isEqualTo(value);
         assertThat(engine.getVersioned(ReplicaWriterProcess.CAS_KEY))
-                .isEqualTo(value == null ? null : new CasValue(applied, value));
+                .isEqualTo(value == null ? null : new CasValue(applied, value, null));
         assertThat(log.firstIndex()).isLessThanOrEqualTo(applied + 1);
         engine.close();
     }

@@ -99,8 +99,8 @@ final class ScanTest extends EngineFixture {
                 engine.scanVersioned(new RangeScan(KeyRange.ALL, 10, NO_BYTE_LIMIT));
         assertThat(page.entries())
                 .containsExactly(
-                        new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("a1")),
-                        new CasEntry(Bytes.utf8("b"), 2, Bytes.utf8("b2")));
+                        new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("a1"), null),
+                        new CasEntry(Bytes.utf8("b"), 2, Bytes.utf8("b2"), null));
         assertThat(engine.scanVersioned(new RangeScan(KeyRange.ALL, 1, NO_BYTE_LIMIT)).resumeKey())
                 .isEqualTo(Bytes.utf8("b"));
         assertThat(keys(KeyRange.ALL)).containsExactly("raw");
@@ -198,7 +198,7 @@ final class ScanTest extends EngineFixture {
                         new RawEntry(Bytes.utf8("a"), Bytes.EMPTY),
                         new RawEntry(Bytes.utf8("b"), Bytes.EMPTY));
         assertThat(engine.scanVersioned(keysOnly).entries())
-                .containsExactly(new CasEntry(Bytes.utf8("a"), 2, Bytes.EMPTY));
+                .containsExactly(new CasEntry(Bytes.utf8("a"), 2, Bytes.EMPTY, null));
     }
 
     @Test

@@ -31,7 +31,7 @@ final class StorageBatchTest extends EngineFixture {
             assertThat(engine.appliedIndex(REGION)).isZero();
             batch.commit();
             assertThat(engine.get(KEY)).isEqualTo(VALUE);
-            assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, VALUE));
+            assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(1, VALUE, null));
             assertThat(engine.appliedIndex(REGION)).isEqualTo(2);
         }
     }
@@ -57,7 +57,7 @@ final class StorageBatchTest extends EngineFixture {
         swap("k", 0, "b");
         reopen();
         assertThat(engine.get(Bytes.utf8("raw"))).isEqualTo(Bytes.utf8("1"));
-        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(2, Bytes.utf8("b")));
+        assertThat(engine.getVersioned(KEY)).isEqualTo(new CasValue(2, Bytes.utf8("b"), null));
         assertThat(engine.appliedIndex(REGION)).isEqualTo(4);
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(1);
     }
@@ -148,7 +148,8 @@ final class StorageBatchTest extends EngineFixture {
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(1);
         assertThat(engine.appliedIndex(other)).isEqualTo(1);
         assertThat(engine.applyState(other).versionFloor()).isZero();
-        assertThat(engine.getVersioned(Bytes.utf8("other"))).isEqualTo(new CasValue(1, VALUE));
+        assertThat(engine.getVersioned(Bytes.utf8("other")))
+                .isEqualTo(new CasValue(1, VALUE, null));
     }
 
     @Test

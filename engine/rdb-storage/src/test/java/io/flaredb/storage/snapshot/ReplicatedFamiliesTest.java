@@ -30,7 +30,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
     private static final RegionId NEIGHBOR = new RegionId(8);
     private static final KeyRange RANGE = new KeyRange(Bytes.utf8("b"), Bytes.utf8("d"));
     private static final KeyRange NEIGHBOR_RANGE = new KeyRange(Bytes.utf8("d"), Bytes.EMPTY);
-    private static final byte[] VALUE = CasRecord.encode(new CasValue(1, Bytes.utf8("v")));
+    private static final byte[] VALUE = CasRecord.encode(new CasValue(1, Bytes.utf8("v"), null));
 
     @TempDir Path otherDir;
 

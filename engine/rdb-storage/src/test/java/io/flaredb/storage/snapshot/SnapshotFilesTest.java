@@ -118,7 +118,7 @@ class SnapshotFilesTest extends EngineFixture {
                             new RawEntry(Bytes.utf8("c"), Bytes.utf8("2")),
                             new RawEntry(Bytes.utf8("d"), Bytes.utf8("other's")));
             assertThat(other.getVersioned(Bytes.utf8("b")))
-                    .isEqualTo(new CasValue(1, Bytes.utf8("x")));
+                    .isEqualTo(new CasValue(1, Bytes.utf8("x"), null));
             assertThat(other.getVersioned(Bytes.utf8("bb"))).isNull();
             assertThat(other.getVersioned(Bytes.utf8("z"))).isNotNull();
             assertThat(other.appliedIndex(REGION)).isEqualTo(7);

@@ -9,10 +9,12 @@ import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.monitor.MetricGroup;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 
 /**
  * Registers the gauges that describe the whole cluster. Only the PD's leader publishes them, so
@@ -46,10 +48,10 @@ final class ClusterMetrics {
                     "flaredb.cluster.stores",
                     "Stores of the cluster",
                     () ->
-                            (double)
-                                    metadata.current().stores().values().stream()
-                                            .filter(store -> stateOf(store, stores).equals(state))
-                                            .count(),
+                            count(
+                                    metadata.current().stores(),
+                                    store -> stateOf(store, stores),
+                                    state),
                     "state",
                     state);
         }
@@ -71,11 +73,7 @@ final class ClusterMetrics {
             metrics.gauge(
                     "flaredb.scheduler.steps.in.flight",
                     "Scheduler steps that have started and not ended",
-                    () ->
-                            (double)
-                                    metadata.current().steps().values().stream()
-                                            .filter(step -> step.getScheduler().equals(name))
-                                            .count(),
+                    () -> count(metadata.current().steps(), ScheduledStep::getScheduler, name),
                     "scheduler",
                     name);
         }
@@ -87,6 +85,10 @@ final class ClusterMetrics {
                 "flaredb.backup.last.success.timestamp.seconds",
                 "When the last backup was completed, in seconds since 1970; 0 if there is none",
                 () -> metadata.current().lastBackupMillis() / 1e3);
+    }
+
+    private static <T> double count(Map<Long, T> all, Function<T, String> labelOf, String label) {
+        return (double) all.values().stream().map(labelOf).filter(label::equals).count();
     }
 
     private static double countRegions(

@@ -90,6 +90,9 @@ public final class PlacementDriver implements AutoCloseable {
      */
     private static final Duration BOOTSTRAP_WAIT_TIMEOUT = Duration.ofSeconds(2);
 
+    private static final String DISPLACED_STORE_HINT =
+            "another store took over the address while this store was down; restart this store at a different address";
+
     private static final String DUPLICATE_STORE_HINT =
             "one process is using a copy of the other's data directory; stop one of them";
 
@@ -195,17 +198,22 @@ public final class PlacementDriver implements AutoCloseable {
             long clusterId, long memberId, MetadataStore state, PdOptions options) {
         ServerEnvironment environment = options.environment();
         environment.condition().compareClocks(); // A timestamp cannot be taken back.
-        ClusterClock cluster = environment.condition().clock();
+
         TimestampOracle oracle =
                 TimestampOracle.start(
                         environment.scheduler(),
                         state,
-                        () -> cluster.limitToUndisputed(environment.clock().currentTimeMillis()),
+                        () -> undisputedMillis(environment),
                         TSO_AHEAD);
         PlacementDriver driver =
                 new PlacementDriver(environment, options, clusterId, state, oracle);
         driver.journal.pdLeaderElected(memberId);
         return driver;
+    }
+
+    private static long undisputedMillis(ServerEnvironment environment) {
+        ClusterClock cluster = environment.condition().clock();
+        return cluster.limitToUndisputed(environment.clock().currentTimeMillis());
     }
 
     /** Returns the cluster ID, a random positive number. */
@@ -255,11 +263,7 @@ public final class PlacementDriver implements AutoCloseable {
     /** Implements AdvanceTso of pdpb.proto. Blocks until the change is committed. */
     public AdvanceTsoResponse advanceTso(AdvanceTsoRequest request) {
         requireCluster(request.getClusterId());
-        long nowMillis =
-                environment
-                        .condition()
-                        .clock()
-                        .limitToUndisputed(environment.clock().currentTimeMillis());
+        long nowMillis = undisputedMillis(environment);
         return AdvanceTsoResponse.newBuilder()
                 .setTimestamp(oracle.advanceTo(RestoreFloor.of(request, nowMillis)))
                 .build();
@@ -690,17 +694,11 @@ public final class PlacementDriver implements AutoCloseable {
         if (address.isEmpty() || address.equals(store.address())) {
             return;
         }
+        String current = store.address().isEmpty() ? "no address" : store.address();
+        String hint = store.address().isEmpty() ? DISPLACED_STORE_HINT : DUPLICATE_STORE_HINT;
         throw new PlacementDriverException.AddressTaken(
                 "store %s is now registered at %s, not at %s: %s"
-                        .formatted(
-                                Long.toUnsignedString(store.id()),
-                                store.address().isEmpty() ? "no address" : store.address(),
-                                address,
-                                store.address().isEmpty()
-                                        ? "another store took over the address while this"
-                                                + " store was down; restart this store at a"
-                                                + " different address"
-                                        : DUPLICATE_STORE_HINT));
+                        .formatted(Long.toUnsignedString(store.id()), current, address, hint));
     }
 
     /** No RPC returns the incarnation, so only the process that registered the store knows it. */

@@ -13,7 +13,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.Deque;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -73,7 +72,7 @@ final class NodeSurvey {
                             + MAX_ADDRESSES
                             + " addresses; list only the initial nodes");
         }
-        Map<String, OneShotCall<GetNodeInfoResponse>> calls = new HashMap<>();
+        Map<String, OneShotCall<GetNodeInfoResponse>> calls = new LinkedHashMap<>();
         for (String address : addresses) {
             calls.put(
                     address,
@@ -84,8 +83,7 @@ final class NodeSurvey {
                             GetNodeInfoRequest.getDefaultInstance(),
                             TIMEOUT));
         }
-        for (String address : addresses) {
-            OneShotCall<GetNodeInfoResponse> call = Objects.requireNonNull(calls.get(address));
+        calls.forEach((address, call) -> {
             GetNodeInfoResponse response = call.await();
             if (response != null) {
                 responses.put(address, response);
@@ -94,7 +92,7 @@ final class NodeSurvey {
             } else {
                 failures.put(address, call.describeFailure());
             }
-        }
+        });
     }
 
     /** Returns a node that belongs to a cluster, or null if none has responded. */
@@ -154,16 +152,11 @@ final class NodeSurvey {
             }
         });
         if (!failures.isEmpty()) {
+            List<String> silent = new ArrayList<>();
+            failures.forEach((address, failure) -> silent.add(address + " (" + failure + ")"));
+            String rule = "every node in --join must be running, but these do not respond: ";
             throw Status.ABORTED
-                    .withDescription(
-                            failures.entrySet().stream()
-                                    .map(failure ->
-                                            failure.getKey() + " (" + failure.getValue() + ")")
-                                    .collect(
-                                            Collectors.joining(
-                                                    ", ",
-                                                    "every node in --join must be running, but these do not respond: ",
-                                                    "")))
+                    .withDescription(rule + String.join(", ", silent))
                     .asRuntimeException();
         }
     }

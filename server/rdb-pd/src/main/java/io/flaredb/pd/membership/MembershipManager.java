@@ -107,15 +107,11 @@ public final class MembershipManager implements AutoCloseable {
                 if (!closed && warnings.isDue()) {
                     // An election may interrupt a change. A lasting loss of the quorum has its own
                     // warning.
-                    LOG.atLevel(
-                                    e instanceof PlacementDriverException.Unavailable
-                                            ? Level.INFO
-                                            : Level.WARN)
-                            .log(
-                                    "cannot maintain the PD members: {}",
-                                    e instanceof PlacementDriverException
-                                            ? e.getMessage()
-                                            : e.toString());
+                    boolean isTransient = e instanceof PlacementDriverException.Unavailable;
+                    String cause =
+                            e instanceof PlacementDriverException ? e.getMessage() : e.toString();
+                    LOG.atLevel(isTransient ? Level.INFO : Level.WARN)
+                            .log("cannot maintain the PD members: {}", cause);
                 }
             }
             if (!hasChanged && !closed) {

@@ -111,15 +111,12 @@ final class RebuildPlan {
                 Math.max(highestPeerId + 1, highest(PdCheckpoint::getNextPeerId)) + PEER_ID_MARGIN;
 
         coverKeySpace(reported);
+        long nextStoreId = Math.max(stores.lastKey() + 1, highest(PdCheckpoint::getNextStoreId));
         checkpoint =
                 newest.toBuilder()
                         .setGeneration(generation)
                         .setTimestampBound(timestampBound(timestampFloor))
-                        .setNextStoreId(
-                                Math.max(
-                                                stores.lastKey() + 1,
-                                                highest(PdCheckpoint::getNextStoreId))
-                                        + STORE_ID_MARGIN)
+                        .setNextStoreId(nextStoreId + STORE_ID_MARGIN)
                         .setNextPeerId(nextPeerId)
                         .setClusterVersion((int) highest(PdCheckpoint::getClusterVersion))
                         .clearStores()
@@ -261,26 +258,22 @@ final class RebuildPlan {
                                 .formatted(Long.toUnsignedString(id)));
             }
         }
-        String missing =
-                stores.values().stream()
-                        .filter(store ->
-                                store.getLifecycle()
-                                        != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED)
-                        .map(StoreStatus::getStore)
-                        .filter(store ->
-                                !reports.containsKey(store.getId())
-                                        && !lost.contains(store.getId())
-                                        && !banned.contains(store.getId()))
-                        .map(store ->
-                                store.getId()
-                                        + (store.getAddress().isEmpty()
-                                                ? ""
-                                                : " (" + store.getAddress() + ")"))
-                        .collect(Collectors.joining(", "));
+        List<String> missing = new ArrayList<>();
+        stores.forEach((id, store) -> {
+            boolean isRetired =
+                    store.getLifecycle() == StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED;
+            if (!isRetired
+                    && !reports.containsKey(id)
+                    && !lost.contains(id)
+                    && !banned.contains(id)) {
+                String address = store.getStore().getAddress();
+                missing.add(id + (address.isEmpty() ? "" : " (" + address + ")"));
+            }
+        });
         if (!missing.isEmpty()) {
             throw rejected(
                     "these stores do not respond: "
-                            + missing
+                            + String.join(", ", missing)
                             + "; start them, add their new addresses to --stores, or list them in --lost-stores");
         }
     }
@@ -433,17 +426,15 @@ final class RebuildPlan {
                 records.add(
                         MetadataCodec.region(RegionRoute.newBuilder().setRegion(region).build())));
         stores.forEach((id, status) -> {
-            String address = status.getStore().getAddress();
             RegisterStoreRequest own = registrations.get(id);
             StoreRecord store =
                     own == null
                             ? lostStore(status)
-                            : new StoreRecord(
-                                            id,
-                                            UuidBytes.decode(own.getStoreUuid().toByteArray()),
-                                            address,
-                                            0)
-                                    .registered(address, nowMillis, own);
+                            : recordOf(
+                                    status,
+                                    UuidBytes.decode(own.getStoreUuid().toByteArray()),
+                                    own,
+                                    nowMillis);
             if (status.getReplacedBy() != 0) {
                 store = store.displaced(status.getReplacedBy());
             }
@@ -453,13 +444,19 @@ final class RebuildPlan {
     }
 
     private static StoreRecord lostStore(StoreStatus known) {
-        String address = known.getStore().getAddress();
+
         var unknownProcess =
                 RegisterStoreRequest.newBuilder()
                         .setIncarnation(new SecureRandom().nextLong(1, Long.MAX_VALUE))
                         .setVersion(known.getVersion());
-        return new StoreRecord(known.getStore().getId(), UUID.randomUUID(), address, 0)
-                .registered(address, 0, unknownProcess.build());
+        return recordOf(known, UUID.randomUUID(), unknownProcess.build(), 0);
+    }
+
+    private static StoreRecord recordOf(
+            StoreStatus known, UUID uuid, RegisterStoreRequest request, long nowMillis) {
+        String address = known.getStore().getAddress();
+        return new StoreRecord(known.getStore().getId(), uuid, address, 0)
+                .registered(address, nowMillis, request);
     }
 
     static StatusRuntimeException rejected(String description) {

@@ -1,31 +1,39 @@
 package io.flaredb.pd.replication;
 
 import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.proto.pd.PdMember;
+import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.ReadIndexBatcher;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 
 /**
  * One uninterrupted period in which a member leads the placement driver. It owns all of the
  * leader's in-memory state. Thread-safe.
  */
 public final class LeaderTerm {
+    private static final int MAX_WAITING = 65_536;
+
     private final TermLog log;
     private final MetadataStore metadata;
     private final PlacementDriver driver;
-    private final LeadershipConfirmer confirmer;
+    private final ReadIndexBatcher batcher;
+    private final Semaphore waiting = new Semaphore(MAX_WAITING);
 
     private LeaderTerm(TermLog log, MetadataStore metadata, PlacementDriver driver) {
         this.log = log;
         this.metadata = metadata;
         this.driver = driver;
-        this.confirmer = new LeadershipConfirmer(log, driver);
+        this.batcher =
+                new ReadIndexBatcher(() -> log.group().readIndex(RaftGroup.Consistency.READ_INDEX));
     }
 
     /**
@@ -92,8 +100,36 @@ public final class LeaderTerm {
         return driver;
     }
 
+    /**
+     * Confirms the leadership for a batch of requests, without relying on a clock; see {@link
+     * PdNode#confirmLeadership}. ReadIndex also succeeds on a follower, so the term is checked
+     * again afterwards. The requests of a batch complete in any order.
+     */
     CompletableFuture<PlacementDriver> confirm() {
-        return confirmer.confirm();
+        boolean isOnlyVoter = log.group().canReadLocally();
+        if (!log.isOpen()) {
+            return CompletableFuture.failedFuture(log.notLeader());
+        }
+        if (isOnlyVoter) {
+            return CompletableFuture.completedFuture(driver);
+        }
+        if (!waiting.tryAcquire()) {
+            return CompletableFuture.failedFuture(
+                    new PlacementDriverException.Unavailable(
+                            new GroupBusyException(
+                                    MAX_WAITING + " requests are waiting for a quorum")));
+        }
+        CompletableFuture<PlacementDriver> confirmed = new CompletableFuture<>();
+        batcher.join()
+                .whenComplete((unused2, failure) -> {
+                    waiting.release();
+                    if (failure == null && log.isOpen()) {
+                        confirmed.complete(driver);
+                    } else {
+                        confirmed.completeExceptionally(log.notLeader());
+                    }
+                });
+        return confirmed;
     }
 
     /**

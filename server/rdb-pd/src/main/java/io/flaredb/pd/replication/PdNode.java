@@ -40,8 +40,11 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -50,7 +53,6 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -179,15 +181,9 @@ public final class PdNode implements AutoCloseable {
      * {@link #createCluster(long, long, List)}.
      */
     public void createCluster(List<RawEntry> records) {
-        createCluster(
-                new SecureRandom().nextLong(1, Long.MAX_VALUE),
-                FIRST_MEMBER_ID,
-                Stream.concat(
-                                records.stream(),
-                                Stream.of(
-                                        MetadataCodec.clusterVersion(
-                                                options.version().getMaxClusterVersion())))
-                        .toList());
+        List<RawEntry> all = new ArrayList<>(records);
+        all.add(MetadataCodec.clusterVersion(options.version().getMaxClusterVersion()));
+        createCluster(new SecureRandom().nextLong(1, Long.MAX_VALUE), FIRST_MEMBER_ID, all);
     }
 
     /**
@@ -265,16 +261,13 @@ public final class PdNode implements AutoCloseable {
         if (addresses.addressOf(memberId()).equals(address.advertised().toString())) {
             return;
         }
-        List<HostAndPort> all =
-                Stream.concat(
-                                peers.stream(),
-                                addresses.members().stream()
-                                        .filter(member ->
-                                                member.getId() != memberId()
-                                                        && !member.getAddress().isEmpty())
-                                        .map(member -> HostAndPort.parse(member.getAddress())))
-                        .distinct()
-                        .toList();
+        Set<HostAndPort> known = new LinkedHashSet<>(peers);
+        for (PdMember member : addresses.members()) {
+            if (member.getId() != memberId() && !member.getAddress().isEmpty()) {
+                known.add(HostAndPort.parse(member.getAddress()));
+            }
+        }
+        List<HostAndPort> all = List.copyOf(known);
         verifier.verify(
                 address, all, all.isEmpty() ? Duration.ZERO : AddressVerifier.RETRY_TIMEOUT);
     }

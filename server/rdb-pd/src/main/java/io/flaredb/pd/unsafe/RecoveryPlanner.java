@@ -14,6 +14,7 @@ import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.region.ReplicaState;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.Deque;
@@ -131,15 +132,12 @@ final class RecoveryPlanner {
 
     /** The stored descriptor may be outdated, so the configurations in the logs also count. */
     private static Stream<Long> knownStores(Region region, List<ReplicaState> replicas) {
-        return Stream.concat(
-                        region.getPeersList().stream(),
-                        replicas.stream()
-                                .flatMap(replica ->
-                                        Stream.concat(
-                                                replica.getVotersList().stream(),
-                                                replica.getOldVotersList().stream())))
-                .map(Peer::getStoreId)
-                .distinct();
+        List<Peer> peers = new ArrayList<>(region.getPeersList());
+        for (ReplicaState replica : replicas) {
+            peers.addAll(replica.getVotersList());
+            peers.addAll(replica.getOldVotersList());
+        }
+        return peers.stream().map(Peer::getStoreId).distinct();
     }
 
     /** Returns whether a surviving replica can win an election in its own configuration. */
@@ -252,16 +250,11 @@ final class RecoveryPlanner {
                         BY_LOG.thenComparingLong(replica -> -replica.getPeer().getStoreId()));
         // The log of a merge's target may still commit it, which only a source on that store
         // notices.
+        long version = best.getEpoch().getVersion();
         ReplicaState chosen =
                 usable.stream()
-                        .filter(replica ->
-                                replica.getEpoch().getVersion() >= best.getEpoch().getVersion())
-                        .filter(replica ->
-                                leftSources.stream()
-                                        .anyMatch(left ->
-                                                left.getMergeSource().getId() == region.getId()
-                                                        && left.getPeer().getStoreId()
-                                                                == replica.getPeer().getStoreId()))
+                        .filter(replica -> replica.getEpoch().getVersion() >= version)
+                        .filter(replica -> hasMergeTarget(region, replica.getPeer().getStoreId()))
                         .findAny()
                         .orElse(best);
         recovery.setSource(chosen.getPeer())
@@ -270,6 +263,12 @@ final class RecoveryPlanner {
                         chosen.hasMergeSource()
                                 && state.findRoute(chosen.getMergeSource()) == null);
         leftSources.push(chosen);
+    }
+
+    private boolean hasMergeTarget(Region source, long storeId) {
+        return leftSources.stream()
+                .filter(left -> left.getPeer().getStoreId() == storeId)
+                .anyMatch(left -> left.getMergeSource().getId() == source.getId());
     }
 
     private static boolean reaches(ReplicaState left, Bytes key) {

@@ -304,15 +304,10 @@ public final class ResponseMapper {
         switch (result) {
             case CommandResult.Written unused ->
                     response.setWritten(RawPutResponse.getDefaultInstance());
-            case CommandResult.Swapped unused ->
-                    response.setSwap(compareAndSwap(result, true, true));
-            case CommandResult.Conflict unused ->
-                    response.setSwap(compareAndSwap(result, true, true));
-            case CommandResult.BatchSwapped unused -> response.setBatch(casBatch(result));
-            case CommandResult.BatchConflict unused -> response.setBatch(casBatch(result));
-            case CommandResult.Incremented unused -> response.setIncrement(casIncrement(result));
-            case CommandResult.NotAnInteger() -> response.setIncrement(casIncrement(result));
-            case CommandResult.Overflow unused -> response.setIncrement(casIncrement(result));
+            case CommandResult.SwapResult swap ->
+                    response.setSwap(compareAndSwap(swap, true, true));
+            case CommandResult.BatchResult batch -> response.setBatch(casBatch(batch));
+            case CommandResult.IncrementResult sum -> response.setIncrement(casIncrement(sum));
             case CommandResult.LeaseGranted unused -> response.setLeaseGrant(leaseGrant(result));
             case CommandResult.TooManyLeases unused -> response.setLeaseGrant(leaseGrant(result));
             case CommandResult.LeaseDenied unused ->

@@ -177,12 +177,9 @@ public final class KvAuthorizer {
                     case CommandResult.LeaseResult unused -> false;
                     case CommandResult.TransactionResult unused -> false;
                     case CommandResult.Conflict conflict -> conflict.currentVersion() != 0;
-                    case CommandResult.BatchSwapped unused -> true;
-                    case CommandResult.BatchConflict unused -> true;
-                    case CommandResult.Incremented unused -> true;
-                    case CommandResult.NotAnInteger() -> true;
+                    case CommandResult.BatchResult batch -> true;
+                    case CommandResult.IncrementResult increment -> true;
                     case CommandResult.Opaque unused -> true;
-                    case CommandResult.Overflow unused -> true;
                 };
     }
 

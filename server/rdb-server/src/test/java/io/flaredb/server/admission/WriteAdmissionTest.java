@@ -15,6 +15,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -52,7 +53,7 @@ class WriteAdmissionTest {
                                     WriteAdmission.UNBATCHED,
                                     null,
                                     result -> result);
-            Command put = new Command.CasPut(KEY, KEY);
+            Command put = new Command.CasPut(KEY, KEY, ExpiryChange.KEEP);
             var hold = region.proposer().barrier().newHold();
             hold.pauseWrites();
             // One write fills the shared budget, and one the reserve for small writes.

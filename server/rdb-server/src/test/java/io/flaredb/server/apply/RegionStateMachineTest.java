@@ -22,6 +22,7 @@ import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionBounds;
@@ -63,7 +64,12 @@ class RegionStateMachineTest {
     void open() {
         engine = StorageEngine.open(dir, new StorageOptions(8 << 20, 1 << 20, 1 << 20));
         machine = machine();
-        machine.apply(List.of(entry(write(new Command.CompareAndSwap(KEY, 0, VALUE)))));
+        machine.apply(
+                List.of(
+                        entry(
+                                write(
+                                        new Command.CompareAndSwap(
+                                                KEY, 0, VALUE, ExpiryChange.KEEP)))));
     }
 
     @Test

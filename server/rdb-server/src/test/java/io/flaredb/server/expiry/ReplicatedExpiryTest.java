@@ -120,7 +120,9 @@ class ReplicatedExpiryTest {
             recreated.add(
                     results.get(i).join() instanceof CommandResult.Swapped
                             ? results.get(i)
-                            : cluster.write(new Command.CompareAndSwap(keys.get(i), 0, VALUE)));
+                            : cluster.write(
+                                    new Command.CompareAndSwap(
+                                            keys.get(i), 0, VALUE, ExpiryChange.KEEP)));
         }
         // An expiry that the leader decided on before those writes.
         cluster.leader().propose(new RaftCommand.Expire(keys)).join();

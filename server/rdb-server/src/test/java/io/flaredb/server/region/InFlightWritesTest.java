@@ -33,8 +33,10 @@ class InFlightWritesTest {
 
     @Test
     void retryJoinsAttemptInFlight() {
-        CompletableFuture<ApplyResult> first = write(new ClientRequestId(1, 1, 5, 2));
-        CompletableFuture<ApplyResult> retry = write(new ClientRequestId(1, 1, 5, 4));
+        CompletableFuture<ApplyResult> first =
+                write(new ClientRequestId(1, 1, 5, 2, ClientRequestId.NO_OWNER));
+        CompletableFuture<ApplyResult> retry =
+                write(new ClientRequestId(1, 1, 5, 4, ClientRequestId.NO_OWNER));
         ApplyResult result = new ApplyResult.Completed(new DedupResult.Fenced());
 
         assertThat(proposals).hasSize(1);
@@ -46,17 +48,17 @@ class InFlightWritesTest {
 
     @Test
     void otherWritesAreProposed() {
-        write(new ClientRequestId(1, 1, 1, 1));
-        write(new ClientRequestId(2, 1, 1, 1));
-        write(new ClientRequestId(1, 2, 1, 1));
-        write(new ClientRequestId(1, 1, 2, 1));
+        write(new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER));
+        write(new ClientRequestId(2, 1, 1, 1, ClientRequestId.NO_OWNER));
+        write(new ClientRequestId(1, 2, 1, 1, ClientRequestId.NO_OWNER));
+        write(new ClientRequestId(1, 1, 2, 1, ClientRequestId.NO_OWNER));
 
         assertThat(proposals).hasSize(4);
     }
 
     @Test
     void retryAfterFailureIsProposed() {
-        ClientRequestId id = new ClientRequestId(1, 1, 1, 1);
+        ClientRequestId id = new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER);
         CompletableFuture<ApplyResult> retry = write(id).exceptionallyCompose(failure -> write(id));
 
         proposals.getFirst().completeExceptionally(RegionErrors.serverIsBusy());
@@ -76,7 +78,7 @@ class InFlightWritesTest {
                                         Bytes.wrap(new byte[InFlightWrites.MIN_BYTES])))
                         .map(entry ->
                                 new RaftCommand.IdempotentWrite(
-                                        new ClientRequestId(1, 1, 1, 1),
+                                        new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER),
                                         0,
                                         new Command.RawPutAll(List.of(entry))))
                         .map(part -> inFlight.proposeOrJoin(part, CompletableFuture::new));

@@ -18,6 +18,7 @@ import io.flaredb.proto.kv.LeaseReleaseResponse;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.TestStores;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
@@ -56,7 +57,9 @@ class LeaderTenureTest {
         lead(KEY, 2);
         lead(KEY, 1);
 
-        var put = first.propose(new RaftCommand.Write(new Command.CasPut(KEY, KEY)));
+        var put =
+                first.propose(
+                        new RaftCommand.Write(new Command.CasPut(KEY, KEY, ExpiryChange.KEEP)));
 
         assertThatThrownBy(() -> resultOf(put)).isInstanceOf(RegionException.class);
         assertThat(stores.node(1).engine().getVersioned(KEY)).isNull();

@@ -84,7 +84,7 @@ class LockWaitQueueTest {
     private CompletableFuture<Boolean> put(LockWaitQueue queue) {
         return queue.write(
                 table,
-                new Command.CasPut(KEY, Bytes.wrap(new byte[2_000])),
+                new Command.CasPut(KEY, Bytes.wrap(new byte[2_000]), ExpiryChange.KEEP),
                 WaitPolicy.DEFAULT,
                 null,
                 () -> CompletableFuture.completedFuture(started.add("put")));
@@ -158,7 +158,7 @@ class LockWaitQueueTest {
         return afterPass(
                 queue.writeReserved(
                         table,
-                        new Command.CasPut(KEY, KEY),
+                        new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
                         id,
                         user,
                         timeout,
@@ -286,7 +286,7 @@ class LockWaitQueueTest {
                 queue(1 << 20, FOREVER)
                         .write(
                                 table,
-                                new Command.CasPut(KEY, KEY),
+                                new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
                                 WaitPolicy.DEFAULT,
                                 null,
                                 () ->

@@ -16,6 +16,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -50,7 +51,7 @@ class PreparerTest {
         assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
         region = node.regionOf(KEYS.getFirst());
         for (Bytes key : KEYS) {
-            write(new Command.CasPut(key, key));
+            write(new Command.CasPut(key, key, ExpiryChange.KEEP));
             expected.add(key, 1);
         }
     }

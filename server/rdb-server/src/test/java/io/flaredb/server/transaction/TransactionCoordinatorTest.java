@@ -85,7 +85,7 @@ class TransactionCoordinatorTest {
             var writer =
                     new DelayedWriter(
                             node.regionOf(KEY).requireTenure(),
-                            new ClientRequestId(1, 1, 1, 0),
+                            new ClientRequestId(1, 1, 1, 0, ClientRequestId.NO_OWNER),
                             new ArrayList<>(),
                             new CompletableFuture<>());
 

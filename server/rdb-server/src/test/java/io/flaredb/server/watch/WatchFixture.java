@@ -11,6 +11,7 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.Locale;
 import java.util.stream.Stream;
@@ -39,7 +40,8 @@ final class WatchFixture {
     }
 
     static Command put(String key, int valueBytes) {
-        return new Command.CasPut(Bytes.utf8(key), Bytes.wrap(new byte[valueBytes]));
+        return new Command.CasPut(
+                Bytes.utf8(key), Bytes.wrap(new byte[valueBytes]), ExpiryChange.KEEP);
     }
 
     /** Applies the commands as one log entry. */

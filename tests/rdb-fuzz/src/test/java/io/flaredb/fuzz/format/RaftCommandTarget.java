@@ -57,7 +57,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         KeyRange range = new KeyRange(Bytes.utf8("a"), Bytes.utf8("z"));
         Bytes lease = Bytes.wrap(new byte[ExpiryLimits.LEASE_ID_BYTES]);
         ExpiryChange ttl = new ExpiryChange.After(9);
-        ClientRequestId id = new ClientRequestId(1, 2, 3, 1);
+        ClientRequestId id = new ClientRequestId(1, 2, 3, 1, ClientRequestId.NO_OWNER);
         List<RaftCommand.ClientCommand> writes = new ArrayList<>();
         ClientRequestId owned = new ClientRequestId(1, 2, 3, 1, 4);
         writes.add(new RaftCommand.IdempotentWrite(owned, 5, new Command.RawDelete(key)));
@@ -68,9 +68,9 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                         new Command.RawDelete(key),
                         new Command.RawPutAll(List.of(new RawEntry(key, value))),
                         new Command.RawDeleteRange(range),
-                        new Command.CasPut(key, value),
-                        new Command.CasIncrement(Bytes.utf8("counter"), 1),
-                        new Command.CompareAndSwap(key, 1, value),
+                        new Command.CasPut(key, value, ExpiryChange.KEEP),
+                        new Command.CasIncrement(Bytes.utf8("counter"), 1, ExpiryChange.KEEP),
+                        new Command.CompareAndSwap(key, 1, value, ExpiryChange.KEEP),
                         new Command.CompareAndDelete(key, 2),
                         new Command.CasPut(key, value, ttl),
                         new Command.CasIncrement(value, 1, ExpiryChange.CLEAR),
@@ -86,7 +86,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                         new Command.ExpireLeases(List.of(lease), new Outage(9, 2)),
                         new Command.CasBatch(
                                 List.of(
-                                        new CasStep.Swap(key, 0, value),
+                                        new CasStep.Swap(key, 0, value, ExpiryChange.KEEP),
                                         new CasStep.Delete(value, 1),
                                         new CasStep.Check(Bytes.utf8("c"), 0))),
                         new Command.CasDeleteRange(range))) {

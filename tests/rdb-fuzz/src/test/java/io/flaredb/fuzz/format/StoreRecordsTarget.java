@@ -42,7 +42,7 @@ public final class StoreRecordsTarget implements FuzzTarget {
                 StateValue.ofU32(8),
                 StateValue.ofU64(1),
                 StateValue.ofIdentity(new StoreIdentity(ProcessRole.STORE, new UUID(1, 2), 3, 4)),
-                CasRecord.encode(new CasValue(1, KEY)),
+                CasRecord.encode(new CasValue(1, KEY, null)),
                 CasRecord.encode(new CasValue(1, KEY, new KeyExpiry.Deadline(2))),
                 CasRecord.encode(
                         new CasValue(

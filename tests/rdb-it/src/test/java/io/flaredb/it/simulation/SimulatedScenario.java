@@ -20,6 +20,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
@@ -107,7 +108,8 @@ abstract class SimulatedScenario {
                 leaderOf(key)
                         .propose(
                                 new RaftCommand.Write(
-                                        new Command.CasPut(Bytes.utf8(key), Bytes.EMPTY))));
+                                        new Command.CasPut(
+                                                Bytes.utf8(key), Bytes.EMPTY, ExpiryChange.KEEP))));
     }
 
     void setPaused(String scheduler, boolean paused) {

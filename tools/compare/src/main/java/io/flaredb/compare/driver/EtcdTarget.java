@@ -219,8 +219,7 @@ final class EtcdTarget extends ComparedTarget {
 
         @Override
         public void close() {
-            leases.leaseRevoke(
-                            LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
+            leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
         }
     }
 

@@ -1,14 +1,14 @@
 package io.flaredb.compare.raft;
-import io.flaredb.raft.RaftTiming;
-import io.flaredb.raft.HostRole;
 
 import io.flaredb.compare.load.LoadArguments;
 import io.flaredb.compare.load.LoadClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.rpc.RpcServer;
@@ -61,7 +61,12 @@ final class BareRaftNode {
         JRaftHost host =
                 JRaftHost.open(
                         engine,
-                        new RaftOptions(CLUSTER, self, RaftTiming.of(Duration.ofSeconds(1)), 100_000, HostRole.STORE),
+                        new RaftOptions(
+                                CLUSTER,
+                                self,
+                                RaftTiming.of(Duration.ofSeconds(1)),
+                                100_000,
+                                HostRole.STORE),
                         store -> addresses.get(Math.toIntExact(store - 1)),
                         InsecureChannelCredentials.create(),
                         BareRaftNode::fail);

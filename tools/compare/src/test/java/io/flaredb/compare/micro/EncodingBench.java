@@ -3,6 +3,7 @@ package io.flaredb.compare.micro;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.concurrent.TimeUnit;
 import org.openjdk.jmh.annotations.Benchmark;
 import org.openjdk.jmh.annotations.BenchmarkMode;
@@ -24,7 +25,9 @@ import org.openjdk.jmh.annotations.Warmup;
 public class EncodingBench {
     private final BenchData records = new BenchData();
     private final RaftCommand swap =
-            new RaftCommand.Write(new Command.CompareAndSwap(records.key(7), 3, records.value()));
+            new RaftCommand.Write(
+                    new Command.CompareAndSwap(
+                            records.key(7), 3, records.value(), ExpiryChange.KEEP));
     private final byte[] encoded = RaftCommandCodec.encode(swap);
 
     /** Encodes a CAS command. */

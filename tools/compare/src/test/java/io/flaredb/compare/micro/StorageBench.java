@@ -1,15 +1,16 @@
 package io.flaredb.compare.micro;
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.kv.session.SessionCache;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import java.io.IOException;
@@ -52,7 +53,12 @@ public class StorageBench {
         directory = BenchData.newDirectory();
         engine = StorageEngine.open(directory, StorageOptions.defaults());
         machine =
-                new KvStateMachine(engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null, new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
+                new KvStateMachine(
+                        engine.replicas(),
+                        REGION,
+                        new RegionBounds(1, KeyRange.ALL),
+                        null,
+                        new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         for (int key = 0; key < BenchData.KEYS; key++) {
             apply(new Command.RawPut(records.key(key), records.value()));
             swap(key);
@@ -88,7 +94,9 @@ public class StorageBench {
     private CommandResult swap(int key) {
         Bytes name = records.key(key);
         CommandResult outcome =
-                apply(new Command.CompareAndSwap(name, versions[key], records.value()));
+                apply(
+                        new Command.CompareAndSwap(
+                                name, versions[key], records.value(), ExpiryChange.KEEP));
         if (!(outcome instanceof CommandResult.Swapped(long version))) {
             throw new IllegalStateException("compare-and-swap failed: " + outcome);
         }
