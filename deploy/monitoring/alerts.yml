@@ -111,7 +111,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} rejects {{ $value | humanizePercentage }} of its requests because it is busy
-          description: Reduce the load, or add stores.
+          description: flaredb_rejections_total names the limit, and the error reference says what to do.
 
       - alert: FlareDbRequestsSlow
         expr: |

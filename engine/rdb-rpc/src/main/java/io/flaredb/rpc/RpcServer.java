@@ -417,7 +417,7 @@ public final class RpcServer implements AutoCloseable {
         return connections;
     }
 
-    InboundMemoryLimiter memory() {
+    public InboundMemoryLimiter memory() {
         return memory;
     }
 

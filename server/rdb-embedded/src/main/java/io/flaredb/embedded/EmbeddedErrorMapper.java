@@ -30,10 +30,7 @@ final class EmbeddedErrorMapper {
         return switch (error.getKindCase()) {
             case SERVER_IS_BUSY ->
                     new RetryableException(
-                            error.getServerIsBusy().getReason().isEmpty()
-                                    ? "the embedded store is busy"
-                                    : "the embedded store is busy: "
-                                            + error.getServerIsBusy().getReason(),
+                            "the embedded store is busy: " + error.getServerIsBusy().getMessage(),
                             TimeUnit.MILLISECONDS.toNanos(error.getServerIsBusy().getBackoffMs()),
                             null);
             case SNAPSHOT_NOT_FOUND ->

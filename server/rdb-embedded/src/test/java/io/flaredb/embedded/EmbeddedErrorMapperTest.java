@@ -3,6 +3,7 @@ package io.flaredb.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
@@ -13,7 +14,6 @@ import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.RequestFailure;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 class EmbeddedErrorMapperTest {
     @Test
     void retriesWhenStoreIsBusy() {
-        RegionError busy = RegionErrors.serverIsBusy(Duration.ofMillis(20)).error();
+        RegionError busy = RegionErrors.serverIsBusy(RejectionReason.WRITE_MEMORY).error();
 
         assertThat(EmbeddedErrorMapper.ofRegionError(busy))
                 .isInstanceOfSatisfying(
@@ -37,7 +37,7 @@ class EmbeddedErrorMapperTest {
                         EmbeddedErrorMapper.ofRegionError(
                                 RegionErrors.storeNotWritable("disk full").error()))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("the embedded store rejects writes: disk full");
+                .hasMessage("the embedded store rejects writes: disk full [not_writable]");
     }
 
     @Test

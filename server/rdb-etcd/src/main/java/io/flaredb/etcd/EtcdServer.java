@@ -9,6 +9,7 @@ import io.flaredb.etcd.lock.EtcdLockService;
 import io.flaredb.etcd.lock.RecipeRunner;
 import io.flaredb.etcd.monitor.EtcdMetrics;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.service.AutoCompactor;
@@ -22,7 +23,6 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
-import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
@@ -92,7 +92,7 @@ public final class EtcdServer implements AutoCloseable {
                         node.watches().resources(),
                         EtcdWatchLimits.DEFAULT,
                         terminator::hasLostQuorum);
-        EtcdKvService kv = new EtcdKvService(keySpace, binder, PageMemory.OF_PROCESS);
+        EtcdKvService kv = new EtcdKvService(keySpace, binder, EtcdMemory.PAGES);
         EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
         recipes = new RecipeRunner(kv, leases, watches);
         ServerEnvironment environment = store.options().environment();
@@ -111,7 +111,7 @@ public final class EtcdServer implements AutoCloseable {
                                 leases,
                                 new EtcdLockService(recipes),
                                 new EtcdElectionService(recipes),
-                                new EtcdWatchService(watches))
+                                new EtcdWatchService(watches, EtcdMemory.WATCH_REQUESTS))
                         .map(terminator::guard)
                         .map(service ->
                                 store.admission()

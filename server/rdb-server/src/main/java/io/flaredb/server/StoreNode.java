@@ -227,6 +227,7 @@ public final class StoreNode implements AutoCloseable {
                         readPool,
                         options.environment().newMetricGroup());
         this.traffic = new TrafficMeter(options.environment().clock()::nanoTime);
+        traffic.addLimitMeters(options.environment().newMetricGroup());
         this.handler =
                 new KvHandler(
                         engine,

@@ -26,7 +26,7 @@ import io.flaredb.rpc.peer.PeerMonitor;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.checkpoint.CheckpointFile;
 import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
@@ -165,6 +165,7 @@ public final class StoreServer implements AutoCloseable {
                             services,
                             StoreNode.STOP_GRACE,
                             loops);
+            server.memory().onRejection(node.requestErrors()::reject);
         } catch (RuntimeException e) {
             admission.close();
             peers.close();
@@ -591,7 +592,7 @@ public final class StoreServer implements AutoCloseable {
     }
 
     /** Returns the budget for unsent responses, which other ports of the process share. */
-    public ResponseMemoryBudget responseBudget() {
+    public MemoryBudget responseBudget() {
         return kvService.responseBudget();
     }
 

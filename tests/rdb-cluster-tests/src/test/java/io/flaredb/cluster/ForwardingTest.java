@@ -105,8 +105,7 @@ class ForwardingTest {
             LocalCluster.DEFAULTS
                     .withInitialRegions(
                             new InitialRegions(1, List.of(Bytes.utf8("g"), Bytes.utf8("p"))))
-                    .withReadLimits(
-                            new ReadLimits(2, 1_000, 1 << 20, MAX_RESPONSE_BYTES, 64 << 20));
+                    .withReadLimits(new ReadLimits(2, 1 << 20, MAX_RESPONSE_BYTES, 64 << 20));
 
     private LocalCluster cluster;
     private StoreServer gateway;

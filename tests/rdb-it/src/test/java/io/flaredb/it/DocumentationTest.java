@@ -4,6 +4,7 @@ import static io.flaredb.it.SourceTreeTest.read;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.process.Installation;
 import java.net.URI;
 import java.nio.file.Files;
@@ -63,6 +64,21 @@ class DocumentationTest {
 
         assertThat(documents).isNotEmpty();
         assertThat(broken).isEmpty();
+    }
+
+    @Test
+    void errorReferenceHasOneRowPerRejectionReason() {
+        String reference = read(ROOT.resolve("docs/reference/errors.md"));
+
+        assertThat(
+                        Pattern.compile("(?m)^\\| `([a-z_]+)` \\|")
+                                .matcher(
+                                        reference.substring(
+                                                reference.indexOf("## Rejection reasons")))
+                                .results()
+                                .map(row -> row.group(1)))
+                .containsExactlyElementsOf(
+                        Stream.of(RejectionReason.values()).map(RejectionReason::label).toList());
     }
 
     @Test

@@ -192,6 +192,7 @@ class MetricsTest {
                 .contains(
                         "flaredb_forwarded_request_duration_seconds_count{operation=\"RawGet\",result=\"ok\"} 1",
                         "flaredb_tso_timestamps_total 5.0",
+                        "flaredb_rejections_total{reason=\"write_memory\"} 0.0",
                         "flaredb_cluster_stores{state=\"up\"} 1.0",
                         "flaredb_raft_leaders{component=\"pd\"} 1.0",
                         "flaredb_raft_leaders{component=\"store\"} 1.0");

@@ -1,5 +1,6 @@
 package io.flaredb.kv.apply;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.session.DedupResult;
 import java.util.List;
 
@@ -27,5 +28,5 @@ public sealed interface ApplyResult {
      * The command was deferred, usually by a lock. It had no effect and left no deduplication
      * record.
      */
-    record Blocked() implements ApplyResult {}
+    record Blocked(RejectionReason reason) implements ApplyResult {}
 }

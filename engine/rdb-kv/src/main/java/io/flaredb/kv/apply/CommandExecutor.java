@@ -3,6 +3,7 @@ package io.flaredb.kv.apply;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.CounterFormat;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.ExtensionExecutors;
@@ -96,7 +97,7 @@ final class CommandExecutor {
      */
     CommandResult execute(long index, Command command) {
         if (!RestorePhase.of(batch).isServing() && !RestorePhase.alwaysAllows(command)) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.RESTORE);
         }
         Bytes endedLease = leases.findEndedLease(command);
         if (endedLease != null) {
@@ -108,7 +109,7 @@ final class CommandExecutor {
         if (transactions.hasLocks()
                 && !(command instanceof Command.Prepare)
                 && transactions.blocksCommand(Footprint.of(command))) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.KEY_LOCKED);
         }
         return switch (command) {
             case Command.RawPut(Bytes key, Bytes value) -> {
@@ -208,7 +209,7 @@ final class CommandExecutor {
 
     private void checkMayLoad() {
         if (loadedBytes - loadedBytesBeforeEntry >= MAX_ENTRY_LOADED_BYTES) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.LOG_ENTRY_FULL);
         }
     }
 
@@ -237,7 +238,7 @@ final class CommandExecutor {
         if (outcome.applied() || command.reportsVersions()) {
             Footprint footprint = Footprint.of(command);
             if (transactions.blocksCommand(footprint) || transactions.part(command.id()) != null) {
-                throw new BlockedException();
+                throw new BlockedException(RejectionReason.KEY_LOCKED);
             }
             for (CasStep step : command.batch().steps()) {
                 if (step instanceof CasStep.Increment add && !canIncrement(add)) {
@@ -262,7 +263,7 @@ final class CommandExecutor {
         }
         long value = current.getAsLong();
         if ((value >= MAX_SHARED_COUNTER || value <= -MAX_SHARED_COUNTER) && isLocked(step.key())) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.KEY_LOCKED);
         }
         return !CounterFormat.overflows(value, step.delta());
     }
@@ -272,7 +273,7 @@ final class CommandExecutor {
         boolean needsLocks =
                 decision.commits() || decision.result() instanceof CommandResult.BatchConflict;
         if (needsLocks && transactions.part(decision.id()) == null) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.COMMIT_INTERRUPTED);
         }
 
         if (decision.commits() && !decision.participants().isEmpty()) {

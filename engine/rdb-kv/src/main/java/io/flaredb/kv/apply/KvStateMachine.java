@@ -1,6 +1,7 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
@@ -220,7 +221,7 @@ public final class KvStateMachine {
         try (ApplyBatch batch = newBatch()) {
             if (!batch.beginEntry(index).rangeChanges(storage, region).execute(command)) {
                 batch.commit();
-                return new ApplyResult.Blocked();
+                return new ApplyResult.Blocked(RejectionReason.CONFLICTING_CHANGE);
             }
             switch (command) {
                 case RaftCommand.Split split -> {
@@ -370,8 +371,8 @@ public final class KvStateMachine {
                                 batch.resolve(id, nowMillis);
                     };
             return new ApplyResult.Completed(budget.limit(outcome));
-        } catch (BlockedException ignored) {
-            return new ApplyResult.Blocked();
+        } catch (BlockedException e) {
+            return new ApplyResult.Blocked(e.reason());
         } catch (IllegalArgumentException e) {
             return new ApplyResult.Rejected(String.valueOf(e.getMessage()));
         }

@@ -1,5 +1,7 @@
 package io.flaredb.kv.transaction;
 
+import io.flaredb.bytes.internal.RejectionReason;
+
 /**
  * Signals that a command must wait, usually because a transaction has locked its key. The command
  * has no effect and no deduplication record, so it can be retried.
@@ -7,11 +9,14 @@ package io.flaredb.kv.transaction;
 public final class BlockedException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    public BlockedException() {
-        super(
-                "a transaction has locked the key, or the region is busy with other large requests",
-                null,
-                false,
-                false);
+    private final RejectionReason reason;
+
+    public BlockedException(RejectionReason reason) {
+        super(reason.message(), null, false, false);
+        this.reason = reason;
+    }
+
+    public RejectionReason reason() {
+        return reason;
     }
 }

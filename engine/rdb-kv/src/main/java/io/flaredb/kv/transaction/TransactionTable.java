@@ -2,6 +2,7 @@ package io.flaredb.kv.transaction;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
@@ -21,6 +22,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -44,7 +46,7 @@ public final class TransactionTable {
     private final TransactionRecords records;
     private volatile boolean hasLocks;
     private final AtomicLong overtakingFinishes = new AtomicLong();
-    private volatile Runnable onRelease = () -> {};
+    private final Set<Runnable> releaseListeners = new CopyOnWriteArraySet<>();
 
     // Guarded by this.
     private final Map<UUID, PreparedPart> parts = new HashMap<>();
@@ -126,14 +128,14 @@ public final class TransactionTable {
         }
         if (unwritten.stream()
                 .anyMatch(part -> part.command().attachedLeases().contains(leaseId))) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.KEY_LOCKED);
         }
     }
 
     /** Throws {@link BlockedException} if a lock delays the deletion of a key of this lease. */
     public synchronized void checkNoDeferredExpiry(Bytes leaseId) {
         if (deferredExpiries.containsValue(new KeyExpiry.Attached(leaseId))) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.KEY_LOCKED);
         }
     }
 
@@ -143,11 +145,15 @@ public final class TransactionTable {
     }
 
     /**
-     * Sets the action that follows each batch that has released locks. It runs on the apply thread
+     * Adds an action that follows each batch that has released locks. It runs on the apply thread
      * and must not block.
      */
-    public void onRelease(Runnable action) {
-        onRelease = action;
+    public void addReleaseListener(Runnable action) {
+        releaseListeners.add(action);
+    }
+
+    public void removeReleaseListener(Runnable action) {
+        releaseListeners.remove(action);
     }
 
     /**
@@ -185,7 +191,7 @@ public final class TransactionTable {
          */
         public void check() {
             if (blocked) {
-                throw new BlockedException();
+                throw new BlockedException(RejectionReason.KEY_LOCKED);
             }
         }
 
@@ -288,7 +294,7 @@ public final class TransactionTable {
                 releasing.clear();
                 hasLocks = !parts.isEmpty();
             }
-            onRelease.run();
+            releaseListeners.forEach(Runnable::run);
         }
     }
 }

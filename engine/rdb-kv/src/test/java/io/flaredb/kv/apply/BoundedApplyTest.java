@@ -6,6 +6,7 @@ import com.sun.management.ThreadMXBean;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -90,7 +91,10 @@ class BoundedApplyTest extends StateMachineFixture {
                 new ApplyResult.Completed(new DedupResult.Applied(new CommandResult.Written()));
         assertThat(results)
                 .containsExactly(
-                        new ApplyResult.Batch(List.of(written, new ApplyResult.Blocked())),
+                        new ApplyResult.Batch(
+                                List.of(
+                                        written,
+                                        new ApplyResult.Blocked(RejectionReason.LOG_ENTRY_FULL))),
                         written);
         assertThat(changesPerBatch).containsExactly(2_000);
     }

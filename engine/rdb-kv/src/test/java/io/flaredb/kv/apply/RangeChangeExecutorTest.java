@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -54,7 +55,8 @@ class RangeChangeExecutorTest extends StateMachineFixture {
     private static final RaftCommand SPLIT =
             new RaftCommand.Split(CHILD, Bytes.utf8("m"), Bytes.EMPTY);
     private static final ApplyResult DONE = new ApplyResult.Done();
-    private static final ApplyResult BLOCKED = new ApplyResult.Blocked();
+    private static final ApplyResult BLOCKED =
+            new ApplyResult.Blocked(RejectionReason.CONFLICTING_CHANGE);
     private static final ApplyResult WRONG_RANGE = new ApplyResult.WrongRange();
 
     private KvStateMachine left;

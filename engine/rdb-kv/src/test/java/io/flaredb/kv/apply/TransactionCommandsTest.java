@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -29,7 +30,7 @@ class TransactionCommandsTest extends StateMachineFixture {
     private static final UUID SECOND = new UUID(0, 2);
     private static final ClientRequestId REQUEST =
             new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER);
-    private static final ApplyResult BLOCKED = new ApplyResult.Blocked();
+    private static final ApplyResult BLOCKED = new ApplyResult.Blocked(RejectionReason.KEY_LOCKED);
     private static final Command COMMIT =
             new Command.Decide(FIRST, new CommandResult.Committed(9), List.of(B));
 
@@ -175,7 +176,8 @@ class TransactionCommandsTest extends StateMachineFixture {
     void abortedTransactionCannotCommit() {
         apply(prepare(FIRST, put(A)));
         apply(new Command.Finish(FIRST, false));
-        assertThat(logOnce(COMMIT)).isEqualTo(BLOCKED);
+        assertThat(logOnce(COMMIT))
+                .isEqualTo(new ApplyResult.Blocked(RejectionReason.COMMIT_INTERRUPTED));
         assertThat(engine.getVersioned(A)).isNull();
     }
 

@@ -3,6 +3,7 @@ package io.flaredb.kv.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
@@ -122,7 +123,9 @@ final class RangeChangeScript {
                         : step.epoch();
         assertThat(cluster.commit(step.region(), epoch, step.command()))
                 .as("result of a stale step")
-                .isIn(new ApplyResult.Blocked(), new ApplyResult.WrongRange());
+                .isIn(
+                        new ApplyResult.Blocked(RejectionReason.CONFLICTING_CHANGE),
+                        new ApplyResult.WrongRange());
         trace.countIf(true, RareState.STALE_STEP_IGNORED);
     }
 }

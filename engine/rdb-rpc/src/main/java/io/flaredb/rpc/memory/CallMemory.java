@@ -1,5 +1,6 @@
 package io.flaredb.rpc.memory;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
 import io.grpc.Metadata;
@@ -8,6 +9,7 @@ import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import java.util.Objects;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -52,17 +54,21 @@ final class CallMemory implements InboundCall {
             FairMemoryPool pausedUploads,
             int maxMessageBytes,
             int streamWindowBytes,
-            boolean isAnonymous) {
+            boolean isAnonymous,
+            Consumer<RejectionReason> onRejection) {
+        /** Counts a rejection, and returns its status. */
         Status tooManyCalls() {
-            return overloaded(calls, "open calls");
+            return overloaded(calls, "open calls", RejectionReason.CALL_MEMORY);
         }
 
-        private Status overloaded(FairMemoryPool pool, String content) {
+        private Status overloaded(FairMemoryPool pool, String content, RejectionReason reason) {
+            onRejection.accept(reason);
             return Status.RESOURCE_EXHAUSTED.withDescription(
-                    "server is overloaded: %s exceed the limit of %d bytes"
-                            .formatted(
-                                    isAnonymous ? "calls without credentials" : content,
-                                    pool.maxBytes()));
+                    reason.message(
+                            "server is overloaded: %s exceed the limit of %d bytes"
+                                    .formatted(
+                                            isAnonymous ? "calls without credentials" : content,
+                                            pool.maxBytes())));
         }
     }
 
@@ -413,7 +419,8 @@ final class CallMemory implements InboundCall {
     }
 
     private Status tooManyMessages() {
-        return limits.overloaded(limits.messages(), "buffered requests");
+        return limits.overloaded(
+                limits.messages(), "buffered requests", RejectionReason.MESSAGE_MEMORY);
     }
 
     private void fail(Status status) {

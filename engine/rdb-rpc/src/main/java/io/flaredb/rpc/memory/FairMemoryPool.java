@@ -1,5 +1,6 @@
 package io.flaredb.rpc.memory;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import java.net.InetSocketAddress;
@@ -40,6 +41,7 @@ public final class FairMemoryPool {
 
     private final long maxBytes;
     private final LongSupplier nanoClock;
+    private final LongSupplier meter = this::usedBytes; // HeapBudget refers to it weakly
 
     // Guarded by this, like the shares and reservations.
     private final Share all = new Share(0);
@@ -48,6 +50,16 @@ public final class FairMemoryPool {
     public FairMemoryPool(long maxBytes, LongSupplier nanoClock) {
         this.maxBytes = maxBytes;
         this.nanoClock = nanoClock;
+    }
+
+    /** Counts this pool in the gauge of a share of the heap, and returns it. */
+    public FairMemoryPool meteredAs(HeapBudget share) {
+        share.addMeter(meter);
+        return this;
+    }
+
+    private synchronized long usedBytes() {
+        return all.bytes;
     }
 
     public long maxBytes() {

@@ -1,6 +1,7 @@
 package io.flaredb.rpc.memory;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.Attributes;
 import io.grpc.Context;
@@ -20,6 +21,7 @@ import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2ConnectionHandler;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -69,6 +71,7 @@ public final class InboundMemoryLimiter {
     private final int maxMessageBytes;
     private final boolean authenticates;
     private final LongSupplier nanoClock;
+    private volatile Consumer<RejectionReason> onRejection = reason -> {};
 
     /**
      * Creates a limiter.
@@ -79,13 +82,20 @@ public final class InboundMemoryLimiter {
      */
     public InboundMemoryLimiter(
             long clientBytes, int maxMessageBytes, boolean authenticates, LongSupplier nanoClock) {
-        this.openCalls = new FairMemoryPool(2 * clientBytes, nanoClock);
-        this.rejectedCalls = new FairMemoryPool(clientBytes / 2, nanoClock);
-        this.clientMessages = new FairMemoryPool(clientBytes, nanoClock);
-        this.peerMessages = new FairMemoryPool(HeapBudget.PEER_MESSAGES.bytes(), nanoClock);
-        this.unsentData = new FairMemoryPool(6 * clientBytes, nanoClock);
-        this.waitingCalls = new FairMemoryPool(clientBytes, nanoClock);
-        this.anonymous = new FairMemoryPool(clientBytes / 4, nanoClock);
+        double scale = (double) clientBytes / HeapBudget.CLIENT_MESSAGES.bytes();
+        Function<HeapBudget, FairMemoryPool> pools =
+                share ->
+                        new FairMemoryPool(Math.round(scale * (double) share.bytes()), nanoClock)
+                                .meteredAs(share);
+        this.openCalls = pools.apply(HeapBudget.OPEN_CALLS);
+        this.rejectedCalls = pools.apply(HeapBudget.REJECTED_CALLS);
+        this.clientMessages = pools.apply(HeapBudget.CLIENT_MESSAGES);
+        this.peerMessages =
+                new FairMemoryPool(HeapBudget.PEER_MESSAGES.bytes(), nanoClock)
+                        .meteredAs(HeapBudget.PEER_MESSAGES);
+        this.unsentData = pools.apply(HeapBudget.UNSENT_MESSAGES);
+        this.waitingCalls = pools.apply(HeapBudget.WAITING_CALLS);
+        this.anonymous = pools.apply(HeapBudget.ANONYMOUS_CALLS);
         this.maxMessageBytes = maxMessageBytes;
         this.authenticates = authenticates;
         this.nanoClock = nanoClock;
@@ -133,6 +143,11 @@ public final class InboundMemoryLimiter {
         port.intercept(new Admission());
     }
 
+    /** Sets the listener that counts the rejected calls. It must not block. */
+    public void onRejection(Consumer<RejectionReason> listener) {
+        onRejection = listener;
+    }
+
     /** Counts the requests of a service as messages of other servers. */
     public void addPeerService(ServiceDescriptor service) {
         service.getMethods().forEach(method -> peerMethods.add(method.getFullMethodName()));
@@ -173,7 +188,13 @@ public final class InboundMemoryLimiter {
     private CallMemory.Limits limitsOf(CallerIdentity caller, MethodDescriptor<?, ?> method) {
         if (authenticates && caller.kind() == CallerIdentity.Kind.ANONYMOUS) {
             return new CallMemory.Limits(
-                    anonymous, anonymous, anonymous, MAX_ANONYMOUS_REQUEST_BYTES, 0, true);
+                    anonymous,
+                    anonymous,
+                    anonymous,
+                    MAX_ANONYMOUS_REQUEST_BYTES,
+                    0,
+                    true,
+                    onRejection);
         }
         boolean isPeer = peerMethods.contains(method.getFullMethodName());
         return new CallMemory.Limits(
@@ -182,7 +203,8 @@ public final class InboundMemoryLimiter {
                 waitingCalls,
                 maxMessageBytes,
                 isPeer ? PEER_STREAM_WINDOW_BYTES : CLIENT_STREAM_WINDOW_BYTES,
-                false);
+                false,
+                onRejection);
     }
 
     private final class Admission implements ServerInterceptor {

@@ -2,6 +2,7 @@ package io.flaredb.rpc.monitor;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -11,6 +12,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.BooleanSupplier;
 import java.util.function.DoubleSupplier;
+import java.util.function.LongSupplier;
 
 /**
  * Registers the meters of one component, and removes them when the component stops. Thread-safe.
@@ -52,6 +54,16 @@ public final class MetricGroup implements AutoCloseable {
     public Counter counter(String name, String description, String... tags) {
         return add(
                 Counter.builder(name)
+                        .description(description)
+                        .tags(commonTags.and(tags))
+                        .register(registry));
+    }
+
+    /** Adds a counter whose owner does the counting. */
+    public void counter(String name, String description, LongSupplier count, String... tags) {
+        // Micrometer refers to the source weakly, and to the function strongly.
+        add(
+                FunctionCounter.builder(name, count, source -> (double) count.getAsLong())
                         .description(description)
                         .tags(commonTags.and(tags))
                         .register(registry));

@@ -1,7 +1,9 @@
 package io.flaredb.rpc.monitor;
 
+import com.google.common.collect.Maps;
 import io.flaredb.bytes.KeyRange;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 
@@ -51,5 +53,15 @@ public record ServerStatus(String address, List<PeerContact> peers, Optional<Loc
 
     /** The requests since the start of the store. Removing a replica may lower the first two. */
     public record RequestTotals(
-            long reads, long writes, long failed, long rejected, long conflicts) {}
+            long reads, long writes, long failed, Map<String, Long> rejected, long conflicts) {
+
+        /** Returns the rejections since an earlier total, without the reasons that have none. */
+        public Map<String, Long> rejectedSince(RequestTotals before) {
+            Map<String, Long> added =
+                    Maps.transformEntries(
+                            rejected,
+                            (reason, count) -> count - before.rejected.getOrDefault(reason, 0L));
+            return Map.copyOf(Maps.filterValues(added, count -> count > 0));
+        }
+    }
 }

@@ -1,12 +1,19 @@
 package io.flaredb.bytes.internal;
 
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import java.util.WeakHashMap;
+import java.util.function.LongSupplier;
+
 /**
  * Divides the heap among the queues and caches of a store.
  *
- * <p>From a heap of 512 MiB, the budgets total at most seven eighths of it, of which the two for
- * messages are mostly direct memory. The rest is for the state of regions and connections, for the
- * garbage collector, and for the requests that a full budget still admits to guarantee progress. A
- * new budget must therefore take its share from the others.
+ * <p>From a heap of 256 MiB, the shares total less than the heap. The three for messages are direct
+ * memory, whose default limit has the size of the heap; they fit from 512 MiB. No user can add to a
+ * share. The rest is for the state of regions and connections, for the garbage collector, and for
+ * the one large request that a share admits beyond its size. A new share must therefore take its
+ * memory from the others.
  */
 public enum HeapBudget {
     /**
@@ -17,6 +24,21 @@ public enum HeapBudget {
 
     /** The same for other servers, so that clients cannot use up the memory for replication. */
     PEER_MESSAGES(8, 64, Integer.MAX_VALUE),
+
+    /** The gRPC messages that connections have not sent yet, in direct memory. */
+    UNSENT_MESSAGES(3, 192, Integer.MAX_VALUE),
+
+    /** The state and the headers of open gRPC calls. */
+    OPEN_CALLS(8, 0, Integer.MAX_VALUE),
+
+    /** The calls that wait before gRPC starts them, and paused uploads. */
+    WAITING_CALLS(32, 0, Integer.MAX_VALUE),
+
+    /** The calls whose rejection has not been sent yet. */
+    REJECTED_CALLS(64, 0, Integer.MAX_VALUE),
+
+    /** All calls and messages of callers without credentials. */
+    ANONYMOUS_CALLS(64, 0, Integer.MAX_VALUE),
 
     /**
      * Writes from their admission to their response. A write is counted once, although its log
@@ -54,7 +76,7 @@ public enum HeapBudget {
     /** The transactions that a store coordinates. */
     TRANSACTIONS(128, 0, 64),
 
-    /** Requests that wait for the locks of transactions. */
+    /** Requests that wait for the locks of transactions or for a large write. */
     LOCK_WAITS(128, 0, 32),
 
     /** The newest changes of watched regions. */
@@ -73,7 +95,19 @@ public enum HeapBudget {
     LEASE_WAITS(64, 0, 32),
 
     /** The responses, watched revisions and log entries of the etcd API that exceed a page. */
-    ETCD_LARGE_REQUESTS(5, 0, 1_024),
+    ETCD_LARGE_REQUESTS(8, 0, 1_024),
+
+    /** The pages of the large responses that the etcd API is sending. */
+    ETCD_PAGES(16, 0, 512),
+
+    /** The requests that etcd watch streams have queued. */
+    ETCD_WATCH_REQUESTS(64, 0, Integer.MAX_VALUE),
+
+    /** The etcd requests that wait for their key space's access policy. */
+    ETCD_POLICY_WAITS(64, 0, 64),
+
+    /** The bodies of the JSON requests that are arriving. */
+    ETCD_JSON_BODIES(64, 0, Integer.MAX_VALUE),
 
     /** The calls that wait in {@code FlareLock/Acquire}, and their views of the queues. */
     GRPC_LOCKS(64, 0, 256),
@@ -85,6 +119,9 @@ public enum HeapBudget {
     private final long minBytes;
     private final long maxBytes;
 
+    @SuppressWarnings("ImmutableEnumChecker") // the heap belongs to the process, like the constant
+    private final Set<LongSupplier> meters = Collections.newSetFromMap(new WeakHashMap<>());
+
     HeapBudget(int divisor, long minMebibytes, long maxMebibytes) {
         this.divisor = divisor;
         this.minBytes = minMebibytes << 20;
@@ -94,6 +131,36 @@ public enum HeapBudget {
     /** Returns the budget in this process. */
     public long bytes() {
         return bytesOf(Runtime.getRuntime().maxMemory());
+    }
+
+    /** Adds a source of {@link #usedBytes}, for as long as the caller refers to it. */
+    public synchronized void addMeter(LongSupplier usedBytes) {
+        meters.add(usedBytes);
+    }
+
+    /**
+     * Returns whether {@link #usedBytes} is known. The caches and buffers count their own memory.
+     */
+    public boolean isMetered() {
+        return switch (this) {
+            case UNAPPLIED_ENTRIES,
+                    WRITE_BUFFER,
+                    READ_PAGES,
+                    HISTORY_CACHE,
+                    SESSION_CACHE,
+                    EXPIRY_QUEUES,
+                    ATTACHED_KEYS ->
+                    false;
+            default -> true;
+        };
+    }
+
+    public long usedBytes() {
+        List<LongSupplier> current;
+        synchronized (this) {
+            current = List.copyOf(meters);
+        }
+        return current.stream().mapToLong(LongSupplier::getAsLong).sum();
     }
 
     long bytesOf(long heapBytes) {

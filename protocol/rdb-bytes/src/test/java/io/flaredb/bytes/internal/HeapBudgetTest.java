@@ -3,20 +3,30 @@ package io.flaredb.bytes.internal;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.EnumSet;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class HeapBudgetTest {
+    private static final Set<HeapBudget> DIRECT =
+            EnumSet.of(
+                    HeapBudget.CLIENT_MESSAGES,
+                    HeapBudget.PEER_MESSAGES,
+                    HeapBudget.UNSENT_MESSAGES);
+
     @ParameterizedTest
-    @CsvSource({"384, 96", "512, 87.5", "1024, 87.5", "4096, 87.5", "65536, 75"})
-    void budgetsTogetherFitIntoTheHeap(long heapMebibytes, double maxPercent) {
+    @CsvSource({"256, 98", "512, 92", "1024, 92", "4096, 90", "65536, 60"})
+    void sharesTogetherFitIntoTheHeap(long heapMebibytes, int maxPercent) {
         long heap = heapMebibytes << 20;
+        long total =
+                Stream.of(HeapBudget.values())
+                        .filter(share -> !DIRECT.contains(share))
+                        .mapToLong(share -> share.bytesOf(heap))
+                        .sum();
 
-        long total = Stream.of(HeapBudget.values()).mapToLong(budget -> budget.bytesOf(heap)).sum();
-
-        assertThat(total).isLessThanOrEqualTo((long) (heap * maxPercent / 100));
+        assertThat(total).isLessThanOrEqualTo(heap * maxPercent / 100);
     }
 
     @ParameterizedTest
@@ -27,14 +37,9 @@ class HeapBudgetTest {
     }
 
     @ParameterizedTest
-    @ValueSource(longs = {256L << 20, 512L << 20, 4L << 30})
-    void budgetsWithoutMessageBuffersLeaveAQuarterOfTheHeap(long heap) {
-        var messages = EnumSet.of(HeapBudget.CLIENT_MESSAGES, HeapBudget.PEER_MESSAGES);
-
-        assertThat(
-                        EnumSet.complementOf(messages).stream()
-                                .mapToLong(budget -> budget.bytesOf(heap))
-                                .sum())
+    @ValueSource(longs = {512L << 20, 4L << 30})
+    void messagesFitIntoTheDirectMemory(long heap) {
+        assertThat(DIRECT.stream().mapToLong(share -> share.bytesOf(heap)).sum())
                 .isLessThanOrEqualTo(heap * 3 / 4);
     }
 }

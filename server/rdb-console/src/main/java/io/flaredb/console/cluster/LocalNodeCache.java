@@ -1,5 +1,6 @@
 package io.flaredb.console.cluster;
 
+import com.google.common.collect.Maps;
 import io.flaredb.client.admin.RequestRates;
 import io.flaredb.rpc.monitor.ProcessUsage;
 import io.flaredb.rpc.monitor.ServerStatus;
@@ -110,7 +111,7 @@ public final class LocalNodeCache implements StatusRegistry {
                 Math.max(0, after.reads() - before.reads()) / seconds,
                 Math.max(0, after.writes() - before.writes()) / seconds,
                 (after.failed() - before.failed()) / seconds,
-                (after.rejected() - before.rejected()) / seconds,
+                Maps.transformValues(after.rejectedSince(before), count -> count / seconds),
                 (after.conflicts() - before.conflicts()) / seconds);
     }
 }

@@ -62,6 +62,7 @@ function chartOptions(series, format) {
 export function LineChart({ label, samples, series, format }) {
   const container = useRef();
   const plot = useRef();
+  const labels = series.map(({ label }) => label).join();
   useLayoutEffect(() => {
     const element = container.current;
     const chart = (plot.current = new uPlot(
@@ -78,7 +79,7 @@ export function LineChart({ label, samples, series, format }) {
       observer.disconnect();
       chart.destroy();
     };
-  }, []);
+  }, [labels]);
   useLayoutEffect(() => {
     const points = samples.flatMap((sample, index) =>
       sample.time - samples[index - 1]?.time > GAP_MS ? [{ time: sample.time - 1 }, sample] : [sample],

@@ -3,6 +3,9 @@ import { html } from "./preact.js";
 import { Badge, Card, Facts, Table } from "./components.js";
 import { duration, enumName, integer, percent, plural, rate, size, timestamp } from "./format.js";
 
+/** Returns the rate of rejected requests, for all reasons together. */
+export const rejected = (rates) => Object.values(rates.rejectedByReason).reduce((sum, each) => sum + each, 0);
+
 const REACHABILITY = {
   REACHABLE: ["good", "Reachable"],
   UNREACHABLE: ["bad", "Unreachable"],
@@ -64,7 +67,7 @@ export function Nodes({ cluster: { stores, members, leaders }, current }) {
     statistic("Reads/s", (stats) => rate(stats.rates.readsPerSecond)),
     statistic("Writes/s", (stats) => rate(stats.rates.writesPerSecond)),
     statistic("Failed/s", (stats) => rate(stats.rates.failedPerSecond)),
-    statistic("Rejected/s", (stats) => rate(stats.rates.rejectedPerSecond)),
+    statistic("Rejected/s", (stats) => rate(rejected(stats.rates))),
   ];
   const loadCard = html`
     <${Card} title="Load by node">

@@ -4,22 +4,22 @@ import { POLL_MS, useQuery } from "./api.js";
 import { LineChart } from "./charts.js";
 import { Badge, Card, Empty, Loaded, Table } from "./components.js";
 import { capitalize, compact, duration, enumName, integer, plural, rate, timestamp } from "./format.js";
-import { LocalNode, Nodes } from "./nodes.js";
+import { LocalNode, Nodes, rejected } from "./nodes.js";
 
 const THROUGHPUT = [
   { label: "Reads", color: "reads", of: (sample) => sample.rates?.readsPerSecond },
   { label: "Writes", color: "writes", of: (sample) => sample.rates?.writesPerSecond },
 ];
-const ERRORS = [
-  { label: "Failed", color: "failed", of: (sample) => sample.rates?.failedPerSecond },
-  { label: "Rejected", color: "rejected", of: (sample) => sample.rates?.rejectedPerSecond },
-];
+const FAILED = { label: "Failed", color: "failed", of: (sample) => sample.rates?.failedPerSecond };
+const REJECTED = { label: "Rejected", color: "rejected", of: (sample) => sample.rates && rejected(sample.rates) };
+/** The chart of errors has a line for each of the most frequent reasons. */
+const REASON_COLORS = ["warn", "reads", "good"];
 const REQUESTS = [
   ...THROUGHPUT,
   { label: "Conflicts", color: "warn", dashed: true, of: (sample) => sample.rates?.conflictsPerSecond },
 ];
 /** Dashes distinguish failures from writes, whose color is similar. */
-const ALL_RATES = [...THROUGHPUT, ...ERRORS.map((series) => ({ ...series, dashed: true }))];
+const ALL_RATES = [...THROUGHPUT, ...[FAILED, REJECTED].map((series) => ({ ...series, dashed: true }))];
 /** The verdict averages over this many samples, because rejections come in bursts. */
 const RECENT_SAMPLES = 5;
 /** A smaller share of errors does not change the verdict. */
@@ -31,16 +31,38 @@ const LATENCY = [
   { label: "p99", color: "writes", dashed: true, of: (sample) => sample.writeLatency?.p99 },
 ];
 
+/** Returns the reasons for which requests were rejected in some samples, the most frequent first. */
+function reasonsOf(samples) {
+  const totals = new Map();
+  for (const [reason, rate] of samples.flatMap(({ rates }) => Object.entries(rates.rejectedByReason))) {
+    totals.set(reason, (totals.get(reason) ?? 0) + rate);
+  }
+  return [...totals.keys()].sort((a, b) => totals.get(b) - totals.get(a));
+}
+
+function errorSeries(samples) {
+  const reasons = reasonsOf(samples);
+  const lines = reasons.slice(0, REASON_COLORS.length).map((reason, index) => ({
+    label: reason,
+    color: REASON_COLORS[index],
+    dashed: true,
+    of: ({ rates }) => rates && (rates.rejectedByReason[reason] ?? 0),
+  }));
+  return [FAILED, REJECTED, ...lines];
+}
+
 /** Returns the headline and the explanation if many recent requests have failed or were rejected. */
 function requestTrouble(activity) {
   const recent = activity.slice(-RECENT_SAMPLES);
-  const [reads, writes, failed, rejected] = ALL_RATES.map(
+  const [reads, writes, failures, rejections] = ALL_RATES.map(
     ({ of }) => recent.reduce((sum, sample) => sum + of(sample), 0) / Math.max(1, recent.length),
   );
-  if (failed + rejected < Math.max(1, MIN_ERROR_SHARE * (reads + writes))) return null;
+  if (failures + rejections < Math.max(1, MIN_ERROR_SHARE * (reads + writes))) return null;
+  const [reason] = reasonsOf(recent);
   return [
-    rejected > failed ? "The cluster is rejecting requests" : "Requests are failing",
-    `In the last 10 s, ${rate(rejected)} requests per second were rejected and ${rate(failed)} failed.`,
+    rejections > failures ? "The cluster is rejecting requests" : "Requests are failing",
+    `In the last 10 s, ${rate(rejections)} requests per second were rejected and ${rate(failures)} failed.` +
+      (reason ? ` The most frequent reason is ${reason}.` : ""),
   ];
 }
 
@@ -121,7 +143,7 @@ function Cluster({ cluster, current }) {
     <div class="stack ${current ? "" : "stale"}">
       <div class="columns three">
         <${Plot} label="Requests per second${suffix}" samples=${samples} series=${REQUESTS} format=${compact} />
-        <${Plot} label="Errors per second${suffix}" samples=${samples} series=${ERRORS} format=${compact} />
+        <${Plot} label="Errors per second${suffix}" samples=${samples} series=${errorSeries(samples)} format=${compact} />
         <${Plot} label="Latency in the stores${suffix}" samples=${samples} series=${LATENCY} format=${duration} />
       </div>
       <${Nodes} cluster=${cluster} current=${current} />

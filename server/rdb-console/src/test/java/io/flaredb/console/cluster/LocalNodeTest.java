@@ -10,6 +10,7 @@ import io.flaredb.rpc.monitor.ServerStatus.LocalReplica;
 import io.flaredb.rpc.monitor.ServerStatus.LocalStore;
 import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
@@ -18,7 +19,8 @@ import org.junit.jupiter.api.Test;
 
 class LocalNodeTest {
     private long seconds;
-    private RequestTotals totals = new RequestTotals(100, 100, 100, 100, 100);
+    private RequestTotals totals =
+            new RequestTotals(100, 100, 100, Map.of("key_locked", 100L, "restore", 1L), 100);
     private final LocalNodeCache cache =
             new LocalNodeCache(() -> TimeUnit.SECONDS.toNanos(seconds));
 
@@ -30,10 +32,10 @@ class LocalNodeTest {
         assertThat(cache.report().orElseThrow().activity()).isEmpty();
 
         seconds += 2;
-        totals = new RequestTotals(90, 104, 106, 108, 110);
+        totals = new RequestTotals(90, 104, 106, Map.of("key_locked", 108L, "restore", 1L), 110);
         assertThat(cache.report().orElseThrow().activity())
                 .map(LocalNodeCache.RateSample::rates)
-                .containsExactly(new RequestRates(0, 2, 3, 4, 5));
+                .containsExactly(new RequestRates(0, 2, 3, Map.of("key_locked", 4.0), 5));
 
         seconds += 60;
         assertThat(cache.report().orElseThrow().activity()).isEmpty();

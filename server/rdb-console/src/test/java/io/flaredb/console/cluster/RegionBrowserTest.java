@@ -10,6 +10,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RequestRates;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.IntStream;
@@ -82,7 +83,7 @@ class RegionBrowserTest {
                 IntStream.range(0, count)
                         .mapToObj(i -> region(i, new KeyRange(key(i), key((i + 1) % count))))
                         .toList();
-        var rates = new RequestRates(0, 60, 0, 0, 0);
+        var rates = new RequestRates(0, 60, 0, Map.of(), 0);
         var sample =
                 new ActivitySample(
                         Instant.EPOCH,

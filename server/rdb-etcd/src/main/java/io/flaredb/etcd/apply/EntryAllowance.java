@@ -1,5 +1,6 @@
 package io.flaredb.etcd.apply;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.kv.transaction.BlockedException;
 import java.util.HashSet;
@@ -62,7 +63,7 @@ final class EntryAllowance {
      */
     LongConsumer forExpensiveWrite() {
         if (usedBytes > limits.sharedBytes()) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.LOG_ENTRY_FULL);
         }
         exhaust();
         return ByteLimit.rejecting(

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.apply;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -42,7 +43,7 @@ final class EtcdLeases {
         LeaseRecord existing = update.reader().lease(request.getID());
         if (existing != null) {
             throw MvccReader.hasEnded(existing)
-                    ? new BlockedException()
+                    ? new BlockedException(RejectionReason.LARGE_WRITE)
                     : EtcdError.LEASE_EXISTS.exception();
         }
         long count = update.state().getLeaseCount();
@@ -83,7 +84,10 @@ final class EtcdLeases {
             throw EtcdError.LEASE_NOT_FOUND.exception();
         }
         if (!tryEnd(id, lease)) {
-            throw new BlockedException(); // the leader proposes it again
+            throw new BlockedException(
+                    MvccReader.hasPendingWrite(update.state())
+                            ? RejectionReason.LARGE_WRITE
+                            : RejectionReason.LOG_ENTRY_FULL);
         }
     }
 

@@ -3,12 +3,13 @@ package io.flaredb.etcd.apply;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.backup.BackupRecords;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.ResponseEntries;
@@ -20,6 +21,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.engine.StorageBatch;
 import java.util.function.Function;
@@ -63,8 +65,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
         private final StorageBatch batch;
         private final ApplyLimits limits;
         private final ByteLimit responseReads;
-        private final LargeRequestMemory.Reservation memory =
-                LargeRequestMemory.OF_PROCESS.newReservation();
+        private final MemoryBudget.Reservation memory =
+                EtcdMemory.LARGE_REQUESTS.newReservation("");
         private long entryIndex = -1;
         private EntryAllowance allowance;
 
@@ -120,7 +122,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
         private CommandResult.Opaque execute(KeySpaceRequest request, KeySpaceUpdate update) {
             KeySpaceResponse.Builder response = KeySpaceResponse.newBuilder();
             if (request.hasDueWork() && update.state().getImportId() != 0) {
-                throw new BlockedException(); // the scheduler proposes it again
+                throw new BlockedException(
+                        RejectionReason.RESTORE); // the scheduler proposes it again
             }
             if (!request.hasImportStep()) {
                 MvccReader.checkNotImporting(update.state());

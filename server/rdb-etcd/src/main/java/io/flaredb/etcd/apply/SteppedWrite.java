@@ -6,6 +6,7 @@ import com.google.common.collect.TreeRangeSet;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
@@ -34,9 +35,6 @@ import org.jspecify.annotations.Nullable;
  * wait meanwhile.
  */
 final class SteppedWrite {
-    // The pause outlasts the backoff of the blocked writes.
-    private static final long MIN_PAUSE_MILLIS = 300;
-    private static final long MAX_PAUSE_MILLIS = 2_000;
 
     /** Keeps the state small, because every write stores it. */
     private static final int MAX_BOUND_BYTES = 256;
@@ -52,11 +50,8 @@ final class SteppedWrite {
 
     /** Throws {@link BlockedException} if a write must be proposed again later. */
     void checkMayStart(boolean isExpensive) {
-        boolean isBusy =
-                MvccReader.hasPendingWrite(state)
-                        || update.regionTimeMillis() < state.getWritePauseEndMs();
-        if (isExpensive ? isBusy : PendingRevision.isUndecided(state)) {
-            throw new BlockedException();
+        if (isExpensive ? MvccReader.hasPendingWrite(state) : PendingRevision.isUndecided(state)) {
+            throw new BlockedException(RejectionReason.LARGE_WRITE);
         }
     }
 
@@ -117,11 +112,7 @@ final class SteppedWrite {
     private void finish() {
         update.writer().deletePendingWrite();
         new HistorySweeper(update).restartDelayFor(state.getWriteRevision());
-        long now = update.regionTimeMillis();
-        long pauseMillis =
-                Math.clamp(now - state.getWriteStartMs(), MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
-        state.setWritePauseEndMs(now + pauseMillis)
-                .clearWriteStartMs()
+        state.clearWriteStartMs()
                 .clearWriteRevision()
                 .clearWriteStartKey()
                 .clearWriteEndKey()

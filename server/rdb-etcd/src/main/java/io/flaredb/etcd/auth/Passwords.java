@@ -10,6 +10,7 @@ import com.google.common.hash.HashCode;
 import com.google.common.hash.HashFunction;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.server.request.RequestContext;
@@ -160,7 +161,7 @@ public final class Passwords {
         int share = total < maxWaiting / 2 ? maxWaiting / 4 : 1;
         boolean isReserved = waiting.size() < maxWaiting / 64;
         if (!isReserved && (total >= maxWaiting || waiting.count(source) >= share)) {
-            throw EtcdError.TOO_MANY_REQUESTS.exception();
+            throw new EtcdException(EtcdError.tooManyRequests(RejectionReason.LOGIN_QUEUE));
         }
         capacity.waiting().incrementAndGet();
         waiting.add(source);

@@ -160,8 +160,7 @@ public record BackupRecords(KeySpaceLayout layout) {
                 state.toBuilder()
                         .setCompactRevision(revision)
                         .setSweepDeadlineMs(1)
-                        .setWriteStartMs(isPending ? 1 : 0)
-                        .clearWritePauseEndMs());
+                        .setWriteStartMs(isPending ? 1 : 0));
     }
 
     private static void checkRange(String name, long value, long min, long max) {

@@ -26,7 +26,7 @@ public record GatewayLimits(
                         + FIELD_BYTES
                                 * EtcdRequestLimits.FIELDS_PER_OPERATION
                                 * requests.txnOperations(),
-                HeapBudget.CLIENT_MESSAGES.bytes() / 4,
+                HeapBudget.ETCD_JSON_BODIES.bytes(),
                 Duration.ofMinutes(5),
                 Duration.ofMinutes(1));
     }

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.common.base.CharMatcher;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.gateway.GatewayConnection.Exchange;
 import io.flaredb.etcd.monitor.EtcdMetrics;
 import io.flaredb.etcd.service.EtcdAuthenticator;
@@ -64,7 +65,9 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
         this.limits = limits;
         this.maxElements = keySpace.limits().fields();
         this.authenticator = authenticator;
-        this.bodies = new FairMemoryPool(limits.totalBodyBytes(), clock::nanoTime);
+        this.bodies =
+                new FairMemoryPool(limits.totalBodyBytes(), clock::nanoTime)
+                        .meteredAs(HeapBudget.ETCD_JSON_BODIES);
     }
 
     /** Returns the paths at which a method is served. Visible for tests. */

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.gateway;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -46,7 +47,10 @@ final class RequestBody {
                         : pool.newReservation(
                                 caller,
                                 connection,
-                                () -> reject(EtcdError.TOO_MANY_REQUESTS.status()));
+                                () ->
+                                        reject(
+                                                EtcdError.tooManyRequests(
+                                                        RejectionReason.MESSAGE_MEMORY)));
     }
 
     /** Reserves the memory for a body of at least this size. */
@@ -63,7 +67,7 @@ final class RequestBody {
             } else if (memory.tryResize(sizeBytes)) {
                 memory.onReceived(0);
             } else {
-                reject(EtcdError.TOO_MANY_REQUESTS.status());
+                reject(EtcdError.tooManyRequests(RejectionReason.MESSAGE_MEMORY));
             }
         }
     }

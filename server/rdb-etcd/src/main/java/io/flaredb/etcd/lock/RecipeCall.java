@@ -1,5 +1,6 @@
 package io.flaredb.etcd.lock;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -16,7 +17,7 @@ import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
 import io.grpc.Status;
@@ -46,12 +47,11 @@ final class RecipeCall {
     private final EtcdWatchDispatcher watches;
     private final RequestContext context;
     private final RequestContext abortableContext;
-    private final UserMemoryBudget memory;
+    private final MemoryBudget.Reservation memory;
     private final Runnable releaseAdmission = AdmissionControl.earlyRelease();
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
     private volatile @Nullable Thread waiter;
     private int requestBytes;
-    private int reservedBytes;
 
     RecipeCall(
             EtcdKvService kv,
@@ -59,11 +59,11 @@ final class RecipeCall {
             EtcdWatchDispatcher watches,
             CallerIdentity caller,
             String logName,
-            UserMemoryBudget memory) {
+            MemoryBudget memory) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
-        this.memory = memory;
+        this.memory = memory.newReservation(caller.userName());
         this.context =
                 new CompositeCall(caller, logName, Context.current().getDeadline(), () -> false);
         this.abortableContext =
@@ -84,13 +84,12 @@ final class RecipeCall {
      * Reserves memory for stored keys and values. A call keeps only the last ones that it has read.
      */
     void hold(int sizeBytes) {
-        int growthBytes =
-                requestBytes + (sizeBytes > UNCOUNTED_BYTES ? 2 * sizeBytes : 0) - reservedBytes;
-        if (growthBytes > 0) {
-            if (!memory.tryReserve(context.caller().userName(), growthBytes)) {
-                throw EtcdError.TOO_MANY_REQUESTS.exception();
-            }
-            reservedBytes += growthBytes;
+        long growthBytes =
+                requestBytes
+                        + (sizeBytes > UNCOUNTED_BYTES ? 2L * sizeBytes : 0)
+                        - memory.sizeBytes();
+        if (growthBytes > 0 && !memory.tryAdd(growthBytes)) {
+            throw new EtcdException(EtcdError.tooManyRequests(RejectionReason.WAIT_MEMORY));
         }
     }
 
@@ -102,7 +101,7 @@ final class RecipeCall {
         while (abortStatus.get() == null) {
             LockSupport.park(this);
         }
-        memory.release(context.caller().userName(), reservedBytes);
+        memory.close();
     }
 
     /** Returns an error that etcd reports with the code UNKNOWN. */
@@ -147,7 +146,7 @@ final class RecipeCall {
                 return range(request);
             } catch (EtcdException e) {
                 if (e.getStatus().getCode() != Status.Code.UNAVAILABLE
-                        && !e.getStatus().equals(EtcdError.TOO_MANY_REQUESTS.status())) {
+                        && !EtcdError.TOO_MANY_REQUESTS.isCauseOf(e)) {
                     throw e;
                 }
             }

@@ -8,7 +8,7 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.grpc.ServerCallHandler;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -29,18 +29,18 @@ public final class RecipeRunner implements AutoCloseable {
     private static final int REQUEST_COPIES = 4;
 
     // All key spaces share the heap.
-    private static final UserMemoryBudget WAITING_BYTES =
-            new UserMemoryBudget(HeapBudget.ETCD_LOCKS.bytes() / 3 * 2);
-    private static final UserMemoryBudget OTHER_BYTES =
-            new UserMemoryBudget(HeapBudget.ETCD_LOCKS.bytes() / 3);
+    private static final MemoryBudget WAITING_BYTES =
+            new MemoryBudget(HeapBudget.ETCD_LOCKS, HeapBudget.ETCD_LOCKS.bytes() / 3 * 2);
+    private static final MemoryBudget OTHER_BYTES =
+            new MemoryBudget(HeapBudget.ETCD_LOCKS, HeapBudget.ETCD_LOCKS.bytes() / 3);
 
     private final EtcdKvService kv;
     private final EtcdLeaseService leases;
     private final EtcdWatchDispatcher watches;
-    private final UserMemoryBudget waitingBytes;
+    private final MemoryBudget waitingBytes;
 
     /** Separate, so that waiters cannot keep a holder from releasing its lock. */
-    private final UserMemoryBudget otherBytes;
+    private final MemoryBudget otherBytes;
 
     private final Set<RecipeCall> calls = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
@@ -53,8 +53,8 @@ public final class RecipeRunner implements AutoCloseable {
             EtcdKvService kv,
             EtcdLeaseService leases,
             EtcdWatchDispatcher watches,
-            UserMemoryBudget waitingBytes,
-            UserMemoryBudget otherBytes) {
+            MemoryBudget waitingBytes,
+            MemoryBudget otherBytes) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
@@ -74,7 +74,7 @@ public final class RecipeRunner implements AutoCloseable {
     }
 
     private <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(
-            UserMemoryBudget memory, BiFunction<Q, RecipeCall, R> method) {
+            MemoryBudget memory, BiFunction<Q, RecipeCall, R> method) {
         return named(name ->
                 ServerCalls.asyncUnaryCall((request, observer) ->
                         start(
@@ -121,7 +121,7 @@ public final class RecipeRunner implements AutoCloseable {
 
     private void start(
             String logName,
-            UserMemoryBudget memory,
+            MemoryBudget memory,
             MessageLite request,
             StreamObserver<?> observer,
             Consumer<RecipeCall> body) {

@@ -1,5 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
+import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.kv.transaction.BlockedException;
 import io.grpc.Status;
 import java.util.Objects;
 
@@ -47,6 +49,11 @@ public enum EtcdError {
 
     EtcdError(Status status, String text) {
         this.status = status.withDescription("etcdserver: " + text);
+    }
+
+    /** Clients compare the text with etcd's, so only the metrics show the reason. */
+    public static Status tooManyRequests(RejectionReason reason) {
+        return TOO_MANY_REQUESTS.status.withCause(new BlockedException(reason));
     }
 
     public Status status() {

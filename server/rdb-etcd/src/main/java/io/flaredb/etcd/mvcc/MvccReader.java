@@ -8,6 +8,7 @@ import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -115,7 +116,7 @@ public final class MvccReader {
     /** The ordinals of the remaining changes are unknown, so a read between them must wait. */
     private RemainingWrite remainingWrite(ChangePosition before) {
         if (remaining == null || before.revision() == pending.revision()) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.LARGE_WRITE);
         }
         return remaining.get();
     }

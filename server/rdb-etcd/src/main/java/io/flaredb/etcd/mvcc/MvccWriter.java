@@ -2,6 +2,7 @@ package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -52,7 +53,7 @@ public final class MvccWriter {
         KeyChange head = reader.head(key);
         if (pending.mayChange(key, position)
                 || (head != null && pending.hasDeleted(head, position))) {
-            throw new BlockedException();
+            throw new BlockedException(RejectionReason.LARGE_WRITE);
         }
         KeyChange.Builder change =
                 newVersion(position, head).setLease(lease).setValueSize(value.size());

@@ -64,11 +64,21 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                                         change.key(),
                                         deadlineOf(layout, change.key(), change.stored(), paced));
                             }
+                            if (layout != null && layout.isState(change.key())) {
+                                region.largeWrites().setPending(hasPendingWrite(change.stored()));
+                            }
                         }
                     }
                 };
         region.stateMachine().addExpiryObserver(observer);
-        return () -> region.stateMachine().removeExpiryObserver(observer);
+        return () -> {
+            region.stateMachine().removeExpiryObserver(observer);
+            region.largeWrites().setPending(false); // only the leader observes the end
+        };
+    }
+
+    private static boolean hasPendingWrite(byte @Nullable [] state) {
+        return state != null && MvccReader.hasPendingWrite(MvccReader.parseState(state));
     }
 
     private static @Nullable KeySpaceLayout layoutOf(Bytes key) {

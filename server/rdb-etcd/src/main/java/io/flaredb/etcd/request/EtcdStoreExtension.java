@@ -8,7 +8,6 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
@@ -24,6 +23,7 @@ import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
+import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
@@ -71,8 +71,7 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public ExtensionOperation prepare(StorageEngine engine, ExtensionCall call) {
         KeySpaceRequest request = decode(call.payload());
-        KeySpaceReads reads =
-                new KeySpaceReads(engine, call, request, LargeRequestMemory.OF_PROCESS);
+        KeySpaceReads reads = new KeySpaceReads(engine, call, request);
         EntryReads entries = new EntryReads(reads, counts, engine.extensions());
         return switch (request.getRequestCase()) {
             case RANGE -> {
@@ -108,8 +107,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             }
             case LEASE_REVOKE ->
-                    leaseUpdate(request, call, Kind.DELETE)
-                            .withBlockedSince(reads.blockedSinceMillis(request));
+                    leaseUpdate(request, call, Kind.DELETE).blockedIf(reads.isBlocked(request));
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {
@@ -178,7 +176,7 @@ public final class EtcdStoreExtension implements StoreExtension {
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
         return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
-                .withBlockedSince(entries.reads().blockedSinceMillis(request));
+                .blockedIf(entries.reads().isBlocked(request));
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
@@ -216,8 +214,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 permissions,
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
-                request.getIsExpensive(),
-                0,
+                request.getIsExpensive() ? Scheduling.EXPENSIVE : Scheduling.IMMEDIATE,
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }

@@ -21,6 +21,7 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -57,8 +58,7 @@ final class ImportOperations {
                         Command.Extension.Kind.WRITE,
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
-                false,
-                0,
+                Scheduling.IMMEDIATE,
                 result -> ByteStrings.toProto(result.retained()),
                 AdminActions.auditOf(request, call));
     }

@@ -3,12 +3,13 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.PendingRevision;
@@ -26,18 +27,17 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.region.RegionErrors;
-import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.ExtensionReader;
 import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -47,7 +47,6 @@ import java.util.function.Predicate;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
-    private static final Duration PENDING_WRITE_BACKOFF = Duration.ofMillis(100);
 
     /** The read pool is sized for responses of about this size. */
     private static final int ORDINARY_BYTES = 4 << 20;
@@ -80,15 +79,10 @@ final class KeySpaceReads {
     private final ExtensionCall call;
     private final KeySpaceRequest request;
     private final KeySpaceLayout layout;
-    private final LargeRequestMemory memory;
 
-    KeySpaceReads(
-            StorageEngine engine,
-            ExtensionCall call,
-            KeySpaceRequest request,
-            LargeRequestMemory memory) {
+    KeySpaceReads(StorageEngine engine, ExtensionCall call, KeySpaceRequest request) {
         this.request = request;
-        this.memory = memory;
+
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());
@@ -109,34 +103,22 @@ final class KeySpaceReads {
 
     static void checkNoPendingWrite(KeySpaceState state) {
         if (MvccReader.hasPendingWrite(state)) {
-            throw pendingWriteError();
+            throw new BlockedException(RejectionReason.LARGE_WRITE);
         }
-    }
-
-    /** The node that has received the request retries it until the write has ended. */
-    private static RegionException pendingWriteError() {
-        return RegionErrors.serverIsBusy(PENDING_WRITE_BACKOFF, "a large write is in progress");
     }
 
     /**
-     * Returns the start of a pending write for which a write must wait, or 0. It reads only memory,
-     * so it may miss one.
+     * Returns whether a write must wait for a pending one. It reads only memory, so it may miss
+     * one.
      */
-    long blockedSinceMillis(KeySpaceRequest write) {
+    boolean isBlocked(KeySpaceRequest write) {
         byte[] stored = engine.extensions().getFromMemory(layout.state());
-        if (stored == null) {
-            return 0;
+        KeySpaceState state = stored == null ? null : MvccReader.parseState(stored);
+        if (state == null || !MvccReader.hasPendingWrite(state)) {
+            return false;
         }
-        KeySpaceState state = MvccReader.parseState(stored);
-        return MvccReader.hasPendingWrite(state) && isBlocked(write, state)
-                ? state.getWriteStartMs()
-                : 0;
-    }
-
-    private boolean isBlocked(KeySpaceRequest write, KeySpaceState state) {
         PendingRevision pending = PendingRevision.of(state);
-        return write.getIsExpensive()
-                || write.hasLeaseRevoke()
+        return write.hasLeaseRevoke()
                 || PendingRevision.isUndecided(state)
                 || RequestTraits.permissionsOf(write).keys().stream()
                         .anyMatch(each ->
@@ -291,12 +273,8 @@ final class KeySpaceReads {
                                 region,
                                 responseBytes);
         long base = versionBase(region);
-        try {
-            return engine.extensions()
-                    .atSnapshot(snapshot -> run(completing, snapshot, base, region, progress));
-        } catch (BlockedException ignored) {
-            throw pendingWriteError();
-        }
+        return engine.extensions()
+                .atSnapshot(snapshot -> run(completing, snapshot, base, region, progress));
     }
 
     /**
@@ -350,7 +328,7 @@ final class KeySpaceReads {
      */
     static void checkVersionBase(StorageEngine engine, RegionPeer region, long before) {
         if (engine.applyState(region.id()).versionBase() != before) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(RejectionReason.RESTORE);
         }
     }
 
@@ -362,7 +340,7 @@ final class KeySpaceReads {
             ReadProgress progress) {
         KeySpaceState state = new MvccReader(storage, layout).state(versionBase);
         checkVersionBase(engine, region, versionBase);
-        try (var reservation = memory.newReservation()) {
+        try (var reservation = EtcdMemory.LARGE_REQUESTS.newReservation(call.user())) {
             MvccReader.checkNotImporting(state);
             if (ReplicaChecks.isOutdated(request, state)) {
                 return ReplicaChecks.outdated(state).toByteString();
@@ -373,7 +351,8 @@ final class KeySpaceReads {
             }
             if (PendingRevision.isUndecided(state)
                     && Long.compareUnsigned(versionBase, state.getVersionBase()) > 0) {
-                throw RegionErrors.serverIsBusy(); // after a restore, the revision has yet to jump
+                throw RegionErrors.serverIsBusy(
+                        RejectionReason.RESTORE); // after a restore, the revision has yet to jump
             }
             ByteLimit size =
                     ByteLimit.rejecting(
@@ -400,10 +379,14 @@ final class KeySpaceReads {
     }
 
     /** The node that has received the request retries it until the memory is free. */
-    private static void reserve(LargeRequestMemory.Reservation reservation, long responseBytes) {
+    private static void reserve(MemoryBudget.Reservation reservation, long responseBytes) {
+        // The largest response must fit into any heap.
+        long bytes =
+                Math.min(RESPONSE_COPIES * responseBytes, EtcdMemory.LARGE_REQUESTS.maxUserBytes());
         if (responseBytes > ORDINARY_BYTES
-                && !reservation.tryAdd(RESPONSE_COPIES * responseBytes - reservation.sizeBytes())) {
-            throw RegionErrors.serverIsBusy();
+                && bytes > reservation.sizeBytes()
+                && !reservation.tryAdd(bytes - reservation.sizeBytes())) {
+            throw RegionErrors.serverIsBusy(RejectionReason.RESPONSE_MEMORY);
         }
     }
 

@@ -5,7 +5,7 @@ import com.google.protobuf.MessageLite;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.ResponseWriter;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.rpc.UnaryResponder;
 import io.grpc.ServerCallHandler;
@@ -19,7 +19,7 @@ import java.util.function.Supplier;
 
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
 public record CallBinder(
-        Supplier<Executor> currentLoop, ResponseMemoryBudget budget, EtcdRequestLimits limits) {
+        Supplier<Executor> currentLoop, MemoryBudget budget, EtcdRequestLimits limits) {
 
     /** Each chunk of a large response costs two thread switches. */
     private static final int CHUNK_BYTES = 512 << 10;

@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
@@ -48,16 +49,16 @@ final class EntryStream extends InputStream {
     }
 
     private final KeySpaceClient keySpace;
-    private final PageMemory memory;
+    private final MemoryBudget memory;
     private final RequestContext context;
     private final EntryPageRequest.Builder request; // for the current page
-    private PageMemory.@Nullable Permit permit;
+    private MemoryBudget.@Nullable Reservation permit;
     private @Nullable EntryPage page;
     private int offset;
 
     EntryStream(
             KeySpaceClient keySpace,
-            PageMemory memory,
+            MemoryBudget memory,
             RequestContext context,
             EntryPageRequest first) {
         this.keySpace = keySpace;
@@ -125,7 +126,7 @@ final class EntryStream extends InputStream {
         var read = KeySpaceRequest.newBuilder().setEntryPage(request).build();
         Deadline deadline = Deadline.after(KvProxy.MAX_TIMEOUT);
         while (!context.isCancelled()) {
-            permit = memory.acquire(context.caller(), sizeBytes);
+            permit = memory.reserveInTurn(context.caller().userName(), sizeBytes).join();
             // Only the leader can hold the history.
             boolean usesReplica = list.getRange().getSerializable() && !keySpace.knowsLeader();
             try {
@@ -161,7 +162,7 @@ final class EntryStream extends InputStream {
 
     /** Drops the page if another call needs its memory. Reading then fetches the page again. */
     void yieldMemory() {
-        if (permit != null && permit.areOthersWaiting()) {
+        if (permit != null && memory.hasWaiters()) {
             close();
         }
     }
@@ -170,7 +171,7 @@ final class EntryStream extends InputStream {
     public void close() {
         page = null;
         if (permit != null) {
-            permit.release();
+            permit.close();
             permit = null;
         }
     }

@@ -20,6 +20,7 @@ import io.flaredb.etcd.request.EtcdValidator;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.MethodDescriptor;
@@ -44,9 +45,9 @@ public final class EtcdKvService implements BindableService {
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
-    private final PageMemory memory;
+    private final MemoryBudget memory;
 
-    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder, PageMemory memory) {
+    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBudget memory) {
         this.keySpace = keySpace;
         this.binder = binder;
         this.memory = memory;

@@ -1,12 +1,13 @@
 package io.flaredb.etcd.service;
 
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.Authorization;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -26,7 +27,6 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -44,12 +44,6 @@ public final class KeySpaceAccess {
 
     /** A load may have started before the version that a call needs, or reach a lagging replica. */
     private static final int MAX_LOADS = 3;
-
-    private static final int PAGE_BYTES = 4 << 10;
-    private static final int MAX_PAGES = (int) (HeapBudget.FORWARDED_REQUESTS.bytes() / PAGE_BYTES);
-
-    /** The memory of the requests that wait for a policy, in all key spaces. */
-    private static final Semaphore WAITING_PAGES = new Semaphore(MAX_PAGES);
 
     private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
     private static final KeySpaceRequest READ_POLICY =
@@ -232,16 +226,16 @@ public final class KeySpaceAccess {
                 });
     }
 
-    /** Counts the memory of a request during a wait. A request of less than a page always fits. */
+    /** Counts the memory of a request during a wait. */
     private static <T> CompletableFuture<T> retain(
             KeySpaceRequest request, Supplier<CompletableFuture<T>> wait) {
         int sizeBytes = request.getSerializedSize() + RequestTraits.decodedBytesOf(request);
-        int pages = Math.min(sizeBytes / PAGE_BYTES, MAX_PAGES);
-        if (!WAITING_PAGES.tryAcquire(pages)) {
-            return CompletableFuture.failedFuture(EtcdError.TOO_MANY_REQUESTS.exception());
+        var reserved = EtcdMemory.POLICY_WAITS.tryReserveRequest("", sizeBytes, false);
+        if (reserved == null) {
+            return CompletableFuture.failedFuture(
+                    new EtcdException(EtcdError.tooManyRequests(RejectionReason.LOGIN_QUEUE)));
         }
-        return Futures.started(wait)
-                .whenComplete((unused, unused2) -> WAITING_PAGES.release(pages));
+        return Futures.started(wait).whenComplete((result, failure) -> reserved.close());
     }
 
     /** Concurrent calls share a load, and start another one if it fails or is too old for them. */

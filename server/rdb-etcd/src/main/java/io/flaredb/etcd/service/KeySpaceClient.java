@@ -448,7 +448,8 @@ public final class KeySpaceClient {
             case UNAVAILABLE ->
                     (knowsLeader() ? EtcdError.TIMED_OUT : EtcdError.NO_LEADER).status();
             case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();
-            case RESOURCE_EXHAUSTED -> EtcdError.TOO_MANY_REQUESTS.status();
+            case RESOURCE_EXHAUSTED ->
+                    EtcdError.TOO_MANY_REQUESTS.status().withCause(failure.cause());
             case FAILED_PRECONDITION ->
                     failure.isNotWritable()
                             ? EtcdError.NO_SPACE.status()

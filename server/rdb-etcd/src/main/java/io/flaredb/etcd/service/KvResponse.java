@@ -21,6 +21,7 @@ import io.flaredb.etcd.proto.ResponseOp;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.ResponseWriter;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.rpc.UnaryResponder;
 import io.grpc.Status;
@@ -92,7 +93,7 @@ public final class KvResponse<R extends Message> {
 
     private final KeySpaceClient keySpace;
     private final Executor threads;
-    private final PageMemory memory;
+    private final MemoryBudget memory;
     private final RequestContext context;
     private final List<DeferredEntries> deferred;
     private final HistoryHold hold;
@@ -109,7 +110,7 @@ public final class KvResponse<R extends Message> {
             KeySpaceResponse source,
             boolean isOfWrite,
             KeySpaceClient keySpace,
-            PageMemory memory,
+            MemoryBudget memory,
             RequestContext context) {
         this.message = message;
         this.deferred = source.getDeferredList();

@@ -11,6 +11,7 @@ import io.flaredb.etcd.service.KeySpaceAccess;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.watch.CatchUpReader;
 import io.flaredb.server.watch.SharedPage;
 import io.flaredb.server.watch.StreamScheduler;
@@ -43,6 +44,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
 
     private final KeySpaceClient keySpace;
     private final WatchResources resources;
+    private final MemoryBudget.Reservation assemblyMemory;
     private final EtcdWatchLimits limits;
     private final WatchLoop loop;
     private final HistoryClient history;
@@ -59,7 +61,6 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     /** The streams that hold a part of a revision and its size, the oldest first. */
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
 
-    private long assembledBytes;
     private long intervalStartNanos;
 
     /**
@@ -72,6 +73,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
             BooleanSupplier hasLostQuorum) {
         this.keySpace = keySpace;
         this.resources = resources;
+        this.assemblyMemory = resources.budget().newReservation("");
         this.limits = limits;
         this.loop = new WatchLoop(resources.scheduler(), this::runRound);
         this.intervalStartNanos = keySpace.scheduler().nanoTime();
@@ -160,14 +162,14 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     }
 
     private @Nullable EtcdWatchStream nextStream() {
-        EtcdWatchStream exempt = resources.budget().hasCapacity() ? null : exemptStream();
+        EtcdWatchStream exempt = assemblyMemory.hasCapacity() ? null : exemptStream();
         return exempt != null && scheduler.cancelWait(exempt) ? exempt : scheduler.next();
     }
 
     /** If incomplete revisions fill the budget, the oldest may exceed it to avoid a deadlock. */
     private @Nullable EtcdWatchStream exemptStream() {
         return !assembling.isEmpty()
-                        && resources.budget().usedBytes() - assembledBytes
+                        && resources.budget().usedBytes() - assemblyMemory.sizeBytes()
                                 < resources.limits().maxUnsentBytes()
                 ? assembling.firstEntry().getKey()
                 : null;
@@ -239,7 +241,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
 
     /** Returns whether a stream may take events. If not, it is scheduled when it may. */
     boolean admit(EtcdWatchStream stream, long sizeBytes) {
-        if (resources.budget().hasCapacity()
+        if (assemblyMemory.hasCapacity()
                 || (assembling.containsKey(stream)
                         ? stream.equals(exemptStream())
                         : sizeBytes <= 2 * StreamScheduler.SMALL_RESPONSE_BYTES)) {
@@ -253,8 +255,8 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         Long before =
                 sizeBytes == 0 ? assembling.remove(stream) : assembling.put(stream, sizeBytes);
         long growthBytes = sizeBytes - (before == null ? 0 : before);
-        assembledBytes += growthBytes;
-        resources.budget().reserve(growthBytes);
+
+        assemblyMemory.add(growthBytes);
     }
 
     void remove(EtcdWatchStream stream) {

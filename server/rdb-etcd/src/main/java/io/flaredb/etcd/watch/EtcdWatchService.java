@@ -5,8 +5,7 @@ import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.RequestMemoryBudget;
-import io.flaredb.server.admission.UserQuota;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.rpc.StreamReset;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
@@ -31,14 +30,11 @@ public final class EtcdWatchService implements BindableService {
     private static final WatchResponse RESET = WatchResponse.newBuilder().build();
 
     private final EtcdWatchDispatcher dispatcher;
-    private final long maxTotalQueuedBytes;
-    private final RequestMemoryBudget budget;
-    private final UserQuota quota = new UserQuota();
+    private final MemoryBudget budget;
 
-    public EtcdWatchService(EtcdWatchDispatcher dispatcher) {
+    public EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budget) {
         this.dispatcher = dispatcher;
-        this.maxTotalQueuedBytes = dispatcher.resources().limits().maxUnsentBytes() / 2;
-        this.budget = new RequestMemoryBudget(maxTotalQueuedBytes);
+        this.budget = budget;
     }
 
     @Override
@@ -96,7 +92,8 @@ public final class EtcdWatchService implements BindableService {
 
     private final class CallSink implements EtcdWatchSink {
         private final ServerCallStreamObserver<WatchResponse> call;
-        private final String user = CallerIdentity.current().userName();
+        private final MemoryBudget.Reservation memory =
+                budget.newReservation(CallerIdentity.current().userName());
 
         // Guarded by this.
         private final Queue<Integer> reserved =
@@ -151,28 +148,17 @@ public final class EtcdWatchService implements BindableService {
 
         /** Returns whether the stream may read a further request. */
         private synchronized boolean enqueue(int sizeBytes) {
-            if (tryReserve(sizeBytes)) {
+            if (memory.tryAdd(memoryOf(sizeBytes))) {
                 reserved.add(sizeBytes);
                 reservedBytes += REQUEST_OVERHEAD_BYTES + sizeBytes;
             } else if (sizeBytes <= SMALL_REQUEST_BYTES) {
                 hasUnreserved = true;
             } else {
                 throw EtcdException.limitExceeded(
-                        "the queued watch requests exceed %d bytes, or half of that for one user; retry later"
-                                .formatted(maxTotalQueuedBytes));
+                        "the queued watch requests exceed %d bytes, or three quarters of that for one user; retry later"
+                                .formatted(budget.maxBytes()));
             }
             return !isPaused();
-        }
-
-        private boolean tryReserve(int sizeBytes) {
-            if (!budget.tryReserve(sizeBytes)) {
-                return false;
-            }
-            boolean fits = quota.tryReserve(user, quotaOf(sizeBytes), maxTotalQueuedBytes / 2);
-            if (!fits) {
-                budget.release(sizeBytes);
-            }
-            return fits;
         }
 
         /** Returns whether the stream resumes reading. */
@@ -183,8 +169,7 @@ public final class EtcdWatchService implements BindableService {
                 hasUnreserved = false;
             } else {
                 reservedBytes -= REQUEST_OVERHEAD_BYTES + sizeBytes;
-                budget.release(sizeBytes);
-                quota.release(user, quotaOf(sizeBytes));
+                memory.release(memoryOf(sizeBytes));
             }
             return wasPaused && !isPaused();
         }
@@ -195,12 +180,13 @@ public final class EtcdWatchService implements BindableService {
             }
         }
 
-        private boolean isPaused() {
-            return hasUnreserved || reservedBytes >= MAX_QUEUED_BYTES;
+        /** The largest request must fit into any heap. */
+        private long memoryOf(int sizeBytes) {
+            return Math.min(sizeBytes + MemoryBudget.REQUEST_OVERHEAD_BYTES, budget.maxUserBytes());
         }
 
-        private static long quotaOf(int sizeBytes) {
-            return (long) sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
+        private boolean isPaused() {
+            return hasUnreserved || reservedBytes >= MAX_QUEUED_BYTES;
         }
     }
 }

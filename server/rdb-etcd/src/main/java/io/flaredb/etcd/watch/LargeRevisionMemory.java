@@ -1,7 +1,8 @@
 package io.flaredb.etcd.watch;
 
 import com.google.common.collect.Iterables;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import io.flaredb.etcd.mvcc.EtcdMemory;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.watch.WatchResources;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -38,8 +39,7 @@ final class LargeRevisionMemory {
     private final SequencedMap<EtcdWatchStream, Long> sizes = new LinkedHashMap<>();
     private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new LinkedHashMap<>();
     private final SequencedSet<EtcdWatchStream> waiting = new LinkedHashSet<>();
-    private final LargeRequestMemory.Reservation total =
-            LargeRequestMemory.OF_PROCESS.newReservation();
+    private final MemoryBudget.Reservation total = EtcdMemory.LARGE_REQUESTS.newReservation("");
 
     /** The last revision that did not fit. Similar watchers do not try to collect it. */
     private @Nullable Oversized oversized;

@@ -5,7 +5,6 @@ import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.common.collect.HashMultimap;
@@ -70,6 +69,7 @@ import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -292,8 +292,6 @@ class EtcdStateMachineTest {
         }
         assertThat(read(7)).containsExactly("z=");
         assertThat(read(8)).isEmpty();
-        assertThatThrownBy(() -> applyEntry(request().setPut(put("x", "")).setIsExpensive(true)))
-                .isInstanceOf(BlockedException.class);
         putKeys(0, "x");
     }
 
@@ -311,33 +309,15 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void longerWriteLeavesMoreTimeToTheWritesThatWaited() {
-        putKeys(0, "a", "b", "c", "d");
-        var deletion = request().setDeleteRange(delete("a", "e")).setIsExpensive(true);
-        applyEntry(deletion);
-        timeMillis += 60_000;
-        while (MvccReader.hasPendingWrite(state())) {
-            apply(sweep());
-        }
-
-        timeMillis += 1_500;
-        assertThatThrownBy(() -> applyEntry(deletion)).isInstanceOf(BlockedException.class);
-        putKeys(0, "x");
-
-        timeMillis += 500;
-        assertThatCode(() -> applyEntry(deletion)).doesNotThrowAnyException();
-    }
-
-    @Test
     void leaderProposesNoPutOfAKeyThatAPendingWriteLocks() {
         putKeys(0, "a", "b", "c", "d");
 
         startWrite(delete("a", "e"));
-        assertThat(preparePut("d").blockedSinceMillis()).isPositive();
-        assertThat(preparePut("x").blockedSinceMillis()).isZero();
+        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.BLOCKED);
+        assertThat(preparePut("x").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
 
         finishWrite();
-        assertThat(preparePut("d").blockedSinceMillis()).isZero();
+        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
     }
 
     @Test
@@ -348,8 +328,8 @@ class EtcdStateMachineTest {
 
         applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
 
-        assertThat(preparePut("d").blockedSinceMillis()).isPositive();
-        assertThat(preparePut("x").blockedSinceMillis()).isZero();
+        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.BLOCKED);
+        assertThat(preparePut("x").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
     }
 
     private ExtensionOperation.Update preparePut(String key) {
@@ -1114,7 +1094,6 @@ class EtcdStateMachineTest {
         while (MvccReader.hasPendingWrite(state())) {
             apply(sweep());
         }
-        timeMillis = Math.max(timeMillis, state().getWritePauseEndMs());
     }
 
     @CanIgnoreReturnValue

@@ -15,7 +15,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.connection.ConnectionLimits;
 import io.flaredb.rpc.time.TimeSource;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;
@@ -256,17 +256,18 @@ class JsonGatewayTest {
         for (int i = 0; i < 9; i++) {
             space.kv().put(put("big/" + i, "x".repeat(1_000_000)).build());
         }
-        ResponseMemoryBudget budget = space.cluster().store().responseBudget();
+        MemoryBudget budget = space.cluster().store().responseBudget();
         long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - 30_000;
         String body = "{\"key\":\"YmlnLw==\",\"range_end\":\"YmlnMA==\"}";
-        budget.reserve(reservedBytes);
+        var reserved = budget.newReservation("");
+        reserved.add(reservedBytes);
         try {
             try (Socket ignored = send(space.address(), head(body.length()) + body)) {
-                await().until(() -> !budget.hasCapacity());
+                await().until(() -> !budget.hasCapacity(""));
             }
-            await().until(budget::hasCapacity);
+            await().until(() -> budget.hasCapacity(""));
         } finally {
-            budget.release(reservedBytes);
+            reserved.close();
         }
     }
 

@@ -7,10 +7,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.proto.CampaignRequest;
 import io.flaredb.etcd.proto.CampaignResponse;
 import io.flaredb.etcd.proto.ElectionGrpc;
@@ -29,7 +31,6 @@ import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.KeySpaceClient;
-import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.net.HostAndPort;
@@ -37,7 +38,7 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.nio.file.Path;
@@ -128,11 +129,11 @@ class LockAndElectionTest {
                                 () -> false);
                 var runner =
                         new RecipeRunner(
-                                new EtcdKvService(client, binder, PageMemory.OF_PROCESS),
+                                new EtcdKvService(client, binder, EtcdMemory.PAGES),
                                 new EtcdLeaseService(client, binder),
                                 watches,
-                                new UserMemoryBudget(5_000),
-                                new UserMemoryBudget(10_000));
+                                new MemoryBudget(HeapBudget.ETCD_LOCKS, 5_000),
+                                new MemoryBudget(HeapBudget.ETCD_LOCKS, 10_000));
                 var server =
                         RpcServer.start(
                                 ANY_PORT,
@@ -247,21 +248,12 @@ class LockAndElectionTest {
                         keySpace.cluster().store().responseBudget(),
                         EtcdRequestLimits.DEFAULT);
         return new RecipeCall(
-                new EtcdKvService(newClient(), binder, PageMemory.OF_PROCESS),
+                new EtcdKvService(newClient(), binder, EtcdMemory.PAGES),
                 new EtcdLeaseService(newClient(), binder),
                 watches,
                 CallerIdentity.current(),
                 "EtcdLock",
-                new UserMemoryBudget(1));
-    }
-
-    @Test
-    void oneUserLeavesMemoryForTheCallsOfOthers() {
-        UserMemoryBudget memory = new UserMemoryBudget(100);
-
-        assertThat(memory.tryReserve("a", 75)).isTrue();
-        assertThat(memory.tryReserve("a", 1)).isFalse();
-        assertThat(memory.tryReserve("b", 25)).isTrue();
+                new MemoryBudget(HeapBudget.ETCD_LOCKS, 1));
     }
 
     @Test

@@ -61,6 +61,7 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
@@ -445,11 +446,13 @@ class EtcdAccessTest {
         kv.put(put("app/small", "v").build());
         var budget = space.cluster().store().responseBudget();
 
-        budget.reserve(1L << 40);
+        // The excess of one user would not count against the others.
+        var reserved = List.of(budget.newReservation("first"), budget.newReservation("second"));
+        reserved.forEach(each -> each.add(1L << 40));
         try {
             assertThat(kv.range(get("app/small").build()).getKvsList()).hasSize(1);
         } finally {
-            budget.release(1L << 40);
+            reserved.forEach(MemoryBudget.Reservation::close);
         }
     }
 

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.HashPage;
@@ -15,6 +16,7 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.flaredb.server.StoreNode;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.storage.RegionId;
 import io.grpc.Status;
 import java.io.IOException;
@@ -133,7 +135,7 @@ class KvResponseTest {
                                     KeySpaceRequest.newBuilder().setRange(range("k", "l")).build(),
                                     KeySpaceClient.AS_NODE)
                             .join();
-            PageMemory onePage = new PageMemory(1);
+            MemoryBudget onePage = new MemoryBudget(HeapBudget.ETCD_PAGES, 1);
             Supplier<KvResponse<RangeResponse>> responses =
                     () ->
                             new KvResponse<>(

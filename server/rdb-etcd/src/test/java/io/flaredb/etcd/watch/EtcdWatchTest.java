@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.Permission;
@@ -41,7 +42,7 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchMetrics;
@@ -90,7 +91,7 @@ class EtcdWatchTest {
     private static TestKeySpace keySpace;
 
     private final String prefix = UUID.randomUUID() + "/";
-    private final ResponseMemoryBudget budget = new ResponseMemoryBudget(10_000);
+    private final MemoryBudget budget = new MemoryBudget(HeapBudget.UNSENT_RESPONSES, 10_000);
     private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private final List<EtcdWatchDispatcher> dispatchers = new ArrayList<>();
 
@@ -526,7 +527,13 @@ class EtcdWatchTest {
         var server =
                 Grpc.newServerBuilderForPort(0, InsecureServerCredentials.create())
                         .directExecutor()
-                        .addService(new EtcdWatchService(dispatcher))
+                        .addService(
+                                new EtcdWatchService(
+                                        dispatcher,
+                                        new MemoryBudget(
+                                                HeapBudget.ETCD_WATCH_REQUESTS,
+                                                dispatcher.resources().limits().maxUnsentBytes()
+                                                        / 2)))
                         .build()
                         .start();
         var channel = TestKeySpace.connect(new HostAndPort("127.0.0.1", server.getPort()));

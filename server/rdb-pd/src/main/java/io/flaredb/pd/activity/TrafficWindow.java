@@ -1,5 +1,6 @@
 package io.flaredb.pd.activity;
 
+import com.google.common.collect.Maps;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
 import io.flaredb.proto.pd.TrafficRates;
@@ -25,9 +26,10 @@ final class TrafficWindow {
     private final Map<Long, Counts> regions = new HashMap<>();
     private final Map<Long, Double> readLatencies = new HashMap<>();
     private final Map<Long, Double> writeLatencies = new HashMap<>();
+    private final Map<String, Double> rejected = new HashMap<>();
     private Counts total = new Counts(0, 0);
     private double failed;
-    private double rejected;
+
     private double conflicts;
     private double seconds;
 
@@ -41,7 +43,7 @@ final class TrafficWindow {
     void add(StoreTraffic report) {
         seconds += report.getDurationMs() / 1e3;
         failed += (double) report.getFailed();
-        rejected += (double) report.getRejected();
+        merge(report.getRejectedMap(), 1, rejected);
         conflicts += (double) report.getConflicts();
         total = total.plus(new Counts((double) report.getReads(), (double) report.getWrites()));
         for (RegionTraffic region : report.getRegionsList()) {
@@ -61,7 +63,7 @@ final class TrafficWindow {
     TrafficRates rates() {
         return perSecond(total).toBuilder()
                 .setFailedPerSecond(failed / seconds)
-                .setRejectedPerSecond(rejected / seconds)
+                .putAllRejectedPerSecond(Maps.transformValues(rejected, count -> count / seconds))
                 .setConflictsPerSecond(conflicts / seconds)
                 .build();
     }
@@ -77,11 +79,13 @@ final class TrafficWindow {
     }
 
     static TrafficRates sum(TrafficRates a, TrafficRates b) {
+        Map<String, Double> rejected = new HashMap<>(a.getRejectedPerSecondMap());
+        merge(b.getRejectedPerSecondMap(), 1, rejected);
         return TrafficRates.newBuilder()
                 .setReadsPerSecond(a.getReadsPerSecond() + b.getReadsPerSecond())
                 .setWritesPerSecond(a.getWritesPerSecond() + b.getWritesPerSecond())
                 .setFailedPerSecond(a.getFailedPerSecond() + b.getFailedPerSecond())
-                .setRejectedPerSecond(a.getRejectedPerSecond() + b.getRejectedPerSecond())
+                .putAllRejectedPerSecond(rejected)
                 .setConflictsPerSecond(a.getConflictsPerSecond() + b.getConflictsPerSecond())
                 .build();
     }
@@ -93,9 +97,9 @@ final class TrafficWindow {
                 .build();
     }
 
-    private static void merge(
-            Map<Long, ? extends Number> source, double factor, Map<Long, Double> target) {
+    private static <K> void merge(
+            Map<K, ? extends Number> source, double factor, Map<K, Double> target) {
         source.forEach(
-                (nanos, count) -> target.merge(nanos, count.doubleValue() * factor, Double::sum));
+                (key, count) -> target.merge(key, count.doubleValue() * factor, Double::sum));
     }
 }

@@ -30,6 +30,9 @@ final class RequestLimits {
     /** Terms, indexes, log positions and sizes never come close to this value. */
     private static final long MAX_COUNTER = 1L << 62;
 
+    private static final int MAX_REASONS = 64;
+    private static final int MAX_REASON_LENGTH = 32;
+
     private static final long MAX_EPOCH = 1L << 32;
 
     /** Fits two keys and the maximum number of peers. The limit also covers unknown fields. */
@@ -124,7 +127,13 @@ final class RequestLimits {
         checkAtMost("reads", traffic.getReads(), MAX_COUNTER);
         checkAtMost("writes", traffic.getWrites(), MAX_COUNTER);
         checkAtMost("failed", traffic.getFailed(), MAX_COUNTER);
-        checkAtMost("rejected", traffic.getRejected(), MAX_COUNTER);
+        checkAtMost("the number of rejection reasons", traffic.getRejectedCount(), MAX_REASONS);
+        traffic.getRejectedMap()
+                .forEach((reason, count) -> {
+                    checkAtMost(
+                            "the length of a rejection reason", reason.length(), MAX_REASON_LENGTH);
+                    checkAtMost("rejected", count, MAX_COUNTER);
+                });
         checkAtMost("conflicts", traffic.getConflicts(), MAX_COUNTER);
         checkAtMost("the number of regions", traffic.getRegionsCount(), MAX_TRAFFIC_REGIONS);
         for (RegionTraffic region : traffic.getRegionsList()) {

@@ -46,11 +46,12 @@ class ActivityTrackerTest {
 
     @Test
     void sumsTheErrorsOfAllStores() {
-        report(1, reads(1, 2).setFailed(2).setRejected(20));
-        report(2, reads(2, 2).setFailed(4).setRejected(40));
+        report(1, reads(1, 2).setFailed(2).putRejected("key_locked", 20));
+        report(2, reads(2, 2).setFailed(4).putRejected("key_locked", 40));
         assertThat(latest().getRates().getFailedPerSecond()).isEqualTo(3);
-        assertThat(latest().getRates().getRejectedPerSecond()).isEqualTo(30);
-        assertThat(tracker.ratesOfStore(1).orElseThrow().getRejectedPerSecond()).isEqualTo(10);
+        assertThat(latest().getRates().getRejectedPerSecondOrThrow("key_locked")).isEqualTo(30);
+        assertThat(tracker.ratesOfStore(1).orElseThrow().getRejectedPerSecondOrThrow("key_locked"))
+                .isEqualTo(10);
     }
 
     @Test

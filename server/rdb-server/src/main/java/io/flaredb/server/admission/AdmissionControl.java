@@ -1,6 +1,7 @@
 package io.flaredb.server.admission;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
@@ -28,7 +29,6 @@ import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
 import io.grpc.Status;
-import io.micrometer.core.instrument.Counter;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -103,7 +103,7 @@ public final class AdmissionControl implements AutoCloseable {
     private final LongSupplier nanoClock;
     private final MetricGroup metrics;
     private final ServerCondition condition;
-    private final Counter rejections;
+
     private final RequestErrors errors;
 
     /**
@@ -118,10 +118,7 @@ public final class AdmissionControl implements AutoCloseable {
         this.condition = environment.condition();
         this.nanoClock = environment.clock().monotonicClock();
         this.metrics = environment.newMetricGroup();
-        this.rejections =
-                metrics.counter(
-                        "flaredb.admission.rejections",
-                        "Requests that waited for admission until shortly before their deadline");
+
         metrics.gauge(
                 "flaredb.admission.queued",
                 "Calls and stream messages that wait for admission",
@@ -272,10 +269,6 @@ public final class AdmissionControl implements AutoCloseable {
         public RequestErrors errors() {
             return errors;
         }
-
-        public void countRejection() {
-            rejections.increment();
-        }
     }
 
     private final class UnaryQueue implements InboundCall.MethodQueue {
@@ -299,8 +292,7 @@ public final class AdmissionControl implements AutoCloseable {
 
         @Override
         public Status reject() {
-            rejections.increment();
-            errors.record(rejection.getCode());
+            errors.reject(RejectionReason.ADMISSION_QUEUE);
             return rejection;
         }
     }
@@ -332,14 +324,12 @@ public final class AdmissionControl implements AutoCloseable {
 
                 @Override
                 public void onCancel() {
-                    Status sent =
-                            RpcMetrics.actualStatus(); // set if a memory limit has ended the call
-                    if (!hasEnded && sent != null) {
-                        entrance.errors().record(sent.getCode());
-                    } else if (!hasEnded
+                    // A memory limit that ends a call sets its actual status, and counts it.
+                    if (!hasEnded
+                            && RpcMetrics.actualStatus() == null
                             && remainingNanos() < TIMEOUT_MARGIN_NANOS
                             && !waitsForLock()) {
-                        entrance.errors().record(Status.Code.DEADLINE_EXCEEDED);
+                        entrance.errors().record(Status.DEADLINE_EXCEEDED);
                     }
                     end(false);
                     super.onCancel();
@@ -410,7 +400,7 @@ public final class AdmissionControl implements AutoCloseable {
         @Override
         public void close(Status status, Metadata trailers) {
             if (!hasEnded) {
-                entrance.errors().record(status.getCode());
+                entrance.errors().record(status);
             }
             end(status.isOk());
             super.close(status, trailers);

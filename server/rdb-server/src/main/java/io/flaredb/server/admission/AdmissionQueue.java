@@ -232,8 +232,7 @@ public final class AdmissionQueue {
                 Waiter waiter) {
             this.connection = connection;
             this.requests = requests;
-            this.bytesPerRequest =
-                    RequestMemoryBudget.REQUEST_OVERHEAD_BYTES + messageBytes / requests;
+            this.bytesPerRequest = MemoryBudget.REQUEST_OVERHEAD_BYTES + messageBytes / requests;
             this.timeoutNanos = timeoutNanos;
             this.waiter = waiter;
         }

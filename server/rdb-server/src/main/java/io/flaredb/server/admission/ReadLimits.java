@@ -8,7 +8,6 @@ import io.flaredb.bytes.internal.HeapBudget;
  *
  * @param threads the number of read threads. It should exceed the number of CPU cores because reads
  *     block on the disk.
- * @param maxQueued the maximum number of reads that wait for a thread
  * @param maxQueuedBytes the maximum total size of queued requests, including 2 KiB of overhead for
  *     each
  * @param maxResponseBytes the size of keys and values at which a scan or batch get ends its page.
@@ -17,11 +16,7 @@ import io.flaredb.bytes.internal.HeapBudget;
  *     it, reads are rejected and conflicts omit the current value.
  */
 public record ReadLimits(
-        int threads,
-        int maxQueued,
-        long maxQueuedBytes,
-        int maxResponseBytes,
-        long maxUnsentBytes) {
+        int threads, long maxQueuedBytes, int maxResponseBytes, long maxUnsentBytes) {
 
     private static final int DEFAULT_RESPONSE_BYTES = (4 << 20) - (256 << 10);
 
@@ -32,7 +27,6 @@ public record ReadLimits(
         long maxThreads = Math.max(2, HeapBudget.READ_PAGES.bytes() / DEFAULT_RESPONSE_BYTES);
         return new ReadLimits(
                 (int) Math.min(Math.max(16, 4 * cores), maxThreads),
-                16_384,
                 HeapBudget.QUEUED_READS.bytes(),
                 DEFAULT_RESPONSE_BYTES,
                 HeapBudget.UNSENT_RESPONSES.bytes());
@@ -40,7 +34,7 @@ public record ReadLimits(
 
     public ReadLimits {
         requirePositive("threads", threads);
-        requirePositive("max-queued", maxQueued);
+
         requirePositive("max-queued-bytes", maxQueuedBytes);
         requirePositive("max-response-bytes", maxResponseBytes);
         requirePositive("max-unsent-bytes", maxUnsentBytes);

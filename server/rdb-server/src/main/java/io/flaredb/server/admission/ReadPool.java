@@ -2,6 +2,9 @@ package io.flaredb.server.admission;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
+import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.RegionErrors;
@@ -53,8 +56,7 @@ public final class ReadPool implements AutoCloseable {
     private final TaskScheduler scheduler;
     private final ThreadPoolExecutor threads;
     private final ReadLimits limits;
-    private final RequestMemoryBudget budget;
-    private final UserQuota quota = new UserQuota();
+    private final MemoryBudget budget;
 
     // Guarded by this. The executor's own queue has one call of runNext for each ready read.
     private final FairQueue<Task> ready = new FairQueue<>();
@@ -69,8 +71,10 @@ public final class ReadPool implements AutoCloseable {
     public ReadPool(TaskScheduler scheduler, ReadLimits limits) {
         this.scheduler = scheduler;
         this.limits = limits;
-        this.budget = new RequestMemoryBudget(limits.maxQueuedBytes());
-        this.threads = scheduler.newPool("read", limits.threads(), limits.maxQueued());
+        this.budget = new MemoryBudget(HeapBudget.QUEUED_READS, limits.maxQueuedBytes());
+        // The budget is exhausted before the queue is full.
+        int maxReads = (int) (limits.maxQueuedBytes() / MemoryBudget.REQUEST_OVERHEAD_BYTES) + 1;
+        this.threads = scheduler.newPool("read", limits.threads(), maxReads);
     }
 
     /**
@@ -84,8 +88,7 @@ public final class ReadPool implements AutoCloseable {
      * Queues a read. Never blocks.
      *
      * @param requestBytes the memory that the read holds until it ends
-     * @throws RegionException ServerIsBusy, if the queue or memory budget is full or the pool is
-     *     closed
+     * @throws RegionException ServerIsBusy, if the memory budget is full or the pool is closed
      */
     public void submit(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
         submit(new Task(caller, requestBytes, false, read));
@@ -100,12 +103,7 @@ public final class ReadPool implements AutoCloseable {
     }
 
     private void submit(Task task) {
-        int requestBytes = task.requestBytes;
-        reserve(requestBytes);
-        if (!quota.tryReserve(task.user, task.quotaBytes(), limits.maxQueuedBytes() * 3 / 4)) {
-            release(requestBytes);
-            throw RegionErrors.serverIsBusy();
-        }
+
         try {
             synchronized (this) {
                 threads.execute(this::runNext);
@@ -113,8 +111,11 @@ public final class ReadPool implements AutoCloseable {
                 readyScans += task.client instanceof Scanner ? 1 : 0;
             }
         } catch (RejectedExecutionException | OutOfMemoryError e) { // OOM: cannot create a thread
-            task.releaseMemory();
-            throw RegionErrors.serverIsBusy();
+            task.memory.close();
+            throw RegionErrors.serverIsBusy(
+                    threads.isShutdown()
+                            ? RejectionReason.SHUTTING_DOWN
+                            : RejectionReason.READ_MEMORY);
         }
     }
 
@@ -182,7 +183,7 @@ public final class ReadPool implements AutoCloseable {
     private final class Task implements ReadProgress {
         final String user;
         final Object client;
-        final int requestBytes;
+        final MemoryBudget.Reservation memory;
         final Consumer<ReadProgress> read;
         long workBytes;
         long startNanos;
@@ -196,15 +197,8 @@ public final class ReadPool implements AutoCloseable {
                             ? Objects.<Object>requireNonNullElse(caller.address(), user)
                             : user;
             this.client = isScan ? new Scanner(owner) : owner;
-            this.requestBytes = requestBytes;
+            this.memory = reserve(user, requestBytes);
             this.read = read;
-        }
-
-        /** The minimum makes the quota cover the length of the queue too. */
-        long quotaBytes() {
-            return Math.max(
-                    (long) requestBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES,
-                    limits.maxQueuedBytes() / limits.maxQueued());
         }
 
         void run() {
@@ -219,7 +213,7 @@ public final class ReadPool implements AutoCloseable {
             } catch (RuntimeException | Error e) { // postponed reads may depend on this thread
                 log.error("a read failed unexpectedly", e);
             }
-            releaseMemory();
+            memory.close();
             if (isExpensive) {
                 synchronized (ReadPool.this) {
                     runningExpensive.remove(client);
@@ -239,7 +233,7 @@ public final class ReadPool implements AutoCloseable {
                     becomeExpensive();
                 }
             } else if (threads.isShutdown()) {
-                throw RegionErrors.serverIsBusy();
+                throw RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN);
             }
         }
 
@@ -252,27 +246,19 @@ public final class ReadPool implements AutoCloseable {
                 isExpensive = true;
             }
         }
-
-        void releaseMemory() {
-            release(requestBytes);
-            quota.release(user, quotaBytes());
-        }
     }
 
     /**
-     * Reserves memory for a read that waits outside the queue, until it is {@link #release
-     * released}.
+     * Reserves memory for a read that waits in the queue or outside it.
      *
      * @throws RegionException ServerIsBusy, if the memory budget is exhausted
      */
-    public void reserve(int requestBytes) {
-        if (!budget.tryReserve(requestBytes)) {
-            throw RegionErrors.serverIsBusy();
+    public MemoryBudget.Reservation reserve(String user, int requestBytes) {
+        var reserved = budget.tryReserveRequest(user, requestBytes, false);
+        if (reserved == null) {
+            throw RegionErrors.serverIsBusy(RejectionReason.READ_MEMORY);
         }
-    }
-
-    public void release(int requestBytes) {
-        budget.release(requestBytes);
+        return reserved;
     }
 
     /**
@@ -313,16 +299,6 @@ public final class ReadPool implements AutoCloseable {
     @Override
     public void close() {
         threads.shutdown();
-        boolean interrupted = false;
-        while (!threads.isTerminated()) {
-            try {
-                threads.awaitTermination(1, TimeUnit.DAYS);
-            } catch (InterruptedException e) {
-                interrupted = true;
-            }
-        }
-        if (interrupted) {
-            Thread.currentThread().interrupt();
-        }
+        Uninterruptibles.awaitTerminationUninterruptibly(threads);
     }
 }

@@ -1,5 +1,7 @@
 package io.flaredb.server.admission;
 
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -31,12 +33,12 @@ public final class WriteAdmission {
 
     private final StorageEngine engine;
     private final WriteThrottle throttle;
-    private final TieredMemoryBudget budget;
+    private final MemoryBudget budget;
 
     public WriteAdmission(StorageEngine engine, WriteThrottle throttle, long budgetBytes) {
         this.engine = engine;
         this.throttle = throttle;
-        this.budget = new TieredMemoryBudget(budgetBytes);
+        this.budget = new MemoryBudget(HeapBudget.WRITES, budgetBytes);
     }
 
     /**
@@ -57,6 +59,7 @@ public final class WriteAdmission {
     public <R> CompletableFuture<R> propose(
             LeaderTenure tenure,
             RaftCommand.ClientCommand command,
+            String user,
             Executor executor,
             @Nullable Duration remaining,
             Function<ApplyResult, R> toResult) {
@@ -69,9 +72,12 @@ public final class WriteAdmission {
         // Other requests wait for the locks that a Finish releases.
         boolean isUrgent =
                 command.isRenewal() || command instanceof RaftCommand.Write(Command.Finish unused);
-        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isUrgent);
+        var reserved = budget.tryReserveRequest(user, sizeBytes, isUrgent);
         if (reserved == null) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(
+                    budget.isClosed()
+                            ? RejectionReason.SHUTTING_DOWN
+                            : RejectionReason.WRITE_MEMORY);
         }
         RegionProposer.ProposalGate gate =
                 sizeBytes < CongestionWindow.MIN_REQUEST_BYTES || command.isRenewal()
@@ -80,13 +86,7 @@ public final class WriteAdmission {
                                 throttle.submit(
                                         region.descriptor(), sizeBytes, remaining, proposal);
         return region.proposer()
-                .propose(
-                        command,
-                        tenure,
-                        executor,
-                        gate,
-                        () -> reserved.release(sizeBytes),
-                        toResult);
+                .propose(command, tenure, executor, gate, reserved::close, toResult);
     }
 
     private static boolean isAllowedDuringRestore(RaftCommand.ClientCommand command) {
@@ -104,9 +104,9 @@ public final class WriteAdmission {
             region.space().checkSpaceForData();
         } else if (!space.isLow()) {
             engine.replicas().checkWritable();
-        } else if (!space.tryUseReserve(budget.reservedBytes() + sizeBytes)) {
+        } else if (!space.tryUseReserve(budget.usedBytes() + sizeBytes)) {
             throw RegionErrors.serverIsBusy(
-                    RegionErrors.DISK_FULL_BACKOFF,
+                    RejectionReason.NOT_WRITABLE,
                     "disk full, and the space reserved for deletes is exhausted");
         }
     }
@@ -118,6 +118,6 @@ public final class WriteAdmission {
 
     /** Returns whether no writes are in flight. */
     public boolean isIdle() {
-        return budget.isEmpty();
+        return budget.usedBytes() == 0;
     }
 }

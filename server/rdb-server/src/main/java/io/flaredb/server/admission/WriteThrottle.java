@@ -3,6 +3,7 @@ package io.flaredb.server.admission;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -11,7 +12,6 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.RegionErrors;
-import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,15 +43,12 @@ public final class WriteThrottle implements AutoCloseable {
     /** Longer than any wait. It replaces an absent or later deadline. */
     private static final Duration MAX_TIMEOUT = Duration.ofHours(1);
 
-    private static final Duration BACKOFF = Duration.ofMillis(20);
-
     private record WindowKey(List<Long> storeIds, boolean large) {}
 
     private final LoadingCache<WindowKey, CongestionWindow> windows;
     private final Timer timer;
     private final CompactionBackpressure backpressure;
     private final MetricGroup metrics;
-    private final Counter rejections;
 
     public WriteThrottle(TaskScheduler scheduler, LongSupplier level0Files, MetricGroup metrics) {
         CacheLoader<Object, CongestionWindow> newWindow =
@@ -64,10 +61,7 @@ public final class WriteThrottle implements AutoCloseable {
         this.timer = new Timer(scheduler.newSerialExecutor("write-throttle"));
         this.backpressure = new CompactionBackpressure(level0Files, timer);
         this.metrics = metrics;
-        this.rejections =
-                metrics.counter(
-                        "flaredb.write.throttle.rejections",
-                        "Writes that were rejected because earlier writes commit too slowly");
+
         metrics.gauge(
                 "flaredb.write.throttle.queued",
                 "Writes that wait for earlier writes to commit",
@@ -97,9 +91,8 @@ public final class WriteThrottle implements AutoCloseable {
                 .acquire(sizeBytes, deadline, maxWaitNanos, timer)
                 .thenCompose(permit -> {
                     if (permit == null) {
-                        rejections.increment();
-                        throw RegionErrors.serverIsBusy(
-                                BACKOFF, "writes arrive faster than the region can commit them");
+
+                        throw RegionErrors.serverIsBusy(RejectionReason.WRITE_THROTTLE);
                     }
                     return startAfter(backpressure.delayNanos(), proposal)
                             .whenComplete((unused, failure) -> permit.complete(failure == null));

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.server.control.ControlLoop;
@@ -44,7 +45,7 @@ public final class ChangeContext {
         return loop.submit(() -> {
             region.checkIsLeader();
             if (!changing.add(region)) {
-                throw RegionErrors.serverIsBusy(RegionChange.BUSY_BACKOFF);
+                throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
             }
             return Futures.started(change)
                     .whenComplete((unused, unused2) -> changing.remove(region));

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
@@ -37,7 +38,8 @@ abstract class ConfChange extends RegionChange<Region> {
         checkNotMerging(region);
         if (!DescriptorSync.hasSamePeers(DescriptorSync.votersOf(region), before.getPeersList())) {
             throw RegionErrors.serverIsBusy(
-                    BUSY_BACKOFF, "another leader has changed the peers of region " + region.id());
+                    RejectionReason.CONFLICTING_CHANGE,
+                    "another leader has changed the peers of region " + region.id());
         }
     }
 

@@ -2,6 +2,7 @@ package io.flaredb.server.change;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -133,7 +134,7 @@ public final class ConfChangeCoordinator {
     private void checkConfiguredReplicas(RegionPeer region, Region before) {
         int configured = configuredReplicas;
         if (configured == 0) { // The next store heartbeat reports the number.
-            throw RegionErrors.serverIsBusy(RegionChange.BUSY_BACKOFF);
+            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
         }
         if (before.getPeersCount() <= configured) {
             throw new ChangeRejectedException(

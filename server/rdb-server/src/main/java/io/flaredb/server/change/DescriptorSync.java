@@ -1,6 +1,7 @@
 package io.flaredb.server.change;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -96,7 +97,7 @@ public final class DescriptorSync {
                                         && !region.metadata().isMembershipAssumed())
                 .thenApply(synced -> {
                     if (!synced) {
-                        throw RegionErrors.serverIsBusy(RegionChange.BUSY_BACKOFF);
+                        throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
                     }
                     return region.descriptor();
                 });

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.NotCaughtUpException;
@@ -64,7 +65,7 @@ final class PeerAddition extends ConfChange {
         }
         // A compaction keeps the entries since the previous one, and truncates asynchronously.
         if (compactions++ == MAX_COMPACTION_ROUNDS) {
-            throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
+            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
         }
         var compacted =
                 region.propose(NO_OP).thenComposeAsync(unused -> region.group().snapshot(), loop);

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
@@ -93,7 +94,8 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
                 isIdle -> {
                     if (!isIdle || drainsLeft == 0) {
                         throw RegionErrors.serverIsBusy(
-                                BUSY_BACKOFF, "transactions hold locks in region " + region.id());
+                                RejectionReason.CONFLICTING_CHANGE,
+                                "transactions hold locks in region " + region.id());
                     }
                     checkBeforeProposal();
                     propose(state, change, onResult);

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.server.control.ChangeFailedException;
@@ -17,7 +18,6 @@ import org.jspecify.annotations.Nullable;
 
 /** A procedure that runs on a region's leader. */
 abstract class RegionChange<R> extends Procedure<R> {
-    static final Duration BUSY_BACKOFF = Duration.ofMillis(200);
 
     /** The limit on one log entry or compaction. */
     static final Duration LOG_TIMEOUT = Duration.ofSeconds(30);
@@ -69,7 +69,8 @@ abstract class RegionChange<R> extends Procedure<R> {
         region.checkIsLeader();
         if (region.mergePhase() != MergePhase.NONE) {
             throw RegionErrors.serverIsBusy(
-                    BUSY_BACKOFF, "region " + region.id() + " is being merged");
+                    RejectionReason.CONFLICTING_CHANGE,
+                    "region " + region.id() + " is being merged");
         }
     }
 }

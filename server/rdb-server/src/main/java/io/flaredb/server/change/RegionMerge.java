@@ -2,6 +2,7 @@ package io.flaredb.server.change;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
@@ -67,7 +68,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         var read =
                 Futures.started(() -> source.group().readIndex(RaftGroup.Consistency.READ_INDEX))
                         .exceptionally(unused -> {
-                            throw RegionErrors.serverIsBusy();
+                            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
                         });
         awaitReplicas(State.READING_SOURCE, read, FROZEN_TIMEOUT, () -> check(source));
     }
@@ -107,7 +108,7 @@ final class RegionMerge extends RangeProcedure<Region> {
     private void flushFrozen(RegionPeer source, boolean frozen) {
         if (!frozen || source.stateMachine().bounds().version() != right.getEpoch().getVersion()) {
             throw RegionErrors.serverIsBusy(
-                    Duration.ZERO,
+                    RejectionReason.CONFLICTING_CHANGE,
                     "region " + sourceId + " is busy with transactions or another change");
         }
         var flushed =
@@ -159,7 +160,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         source.checkNotDisputed();
         source.checkNotRestoring();
         if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
         }
     }
 

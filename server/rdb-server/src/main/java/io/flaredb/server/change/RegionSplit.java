@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -77,7 +78,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
         }
         checkCanChange();
         if (flusher.regions().hasLeaderlessChild(region)) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
         }
     }
 
@@ -118,7 +119,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
     void checkBeforeProposal() {
         super.checkBeforeProposal();
         if (loop.scheduler().nanoTime() - startNanos > ADMISSION_LIFETIME.toNanos()) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
         }
     }
 

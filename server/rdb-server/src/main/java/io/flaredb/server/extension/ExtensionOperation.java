@@ -6,6 +6,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
+import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
 import io.grpc.Status;
 import java.util.List;
@@ -56,23 +57,24 @@ public sealed interface ExtensionOperation {
     /**
      * A write, which the Raft log orders.
      *
-     * @param isExpensive whether applying it may take long. A store proposes one such write of each
-     *     user at a time.
-     * @param blockedSinceMillis the region time since which the state machine blocks such writes,
-     *     or 0. Proposing a blocked write would only fill the log.
+     * @param scheduling how it waits for large writes
      * @param audit describes an administrative action, or returns null if it was not attempted.
      *     Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
-            boolean isExpensive,
-            long blockedSinceMillis,
+            Scheduling scheduling,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, @Nullable AuditEntry> audit)
             implements ExtensionOperation {
-        public Update withBlockedSince(long millis) {
-            return new Update(permissions, command, isExpensive, millis, response, audit);
+        /**
+         * Returns a write that first waits for the pending one. An expensive write waits anyway.
+         */
+        public Update blockedIf(boolean isBlocked) {
+            return isBlocked && scheduling == Scheduling.IMMEDIATE
+                    ? new Update(permissions, command, Scheduling.BLOCKED, response, audit)
+                    : this;
         }
     }
 }

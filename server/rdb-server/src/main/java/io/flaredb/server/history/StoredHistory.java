@@ -4,6 +4,7 @@ import com.google.common.collect.Comparators;
 import com.google.common.collect.Iterators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
@@ -194,7 +195,7 @@ final class StoredHistory {
                                         maxBytes,
                                         this::hasGap));
         if (retired) {
-            throw new BlockedException(); // the watcher retries
+            throw new BlockedException(RejectionReason.RANGE_CHANGE); // the watcher retries
         }
         // Check last: a concurrent trim publishes its summary before it deletes records.
         return hasGap(range, from) || storage.generation(region) != generation ? null : page;

@@ -3,6 +3,7 @@ package io.flaredb.server.lease;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -12,7 +13,7 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -49,7 +50,6 @@ import org.jspecify.annotations.Nullable;
 public final class LeaseMonitor implements AutoCloseable {
 
     private static final Duration MAX_RELEASE_WAIT = Duration.ofSeconds(1);
-    private static final Duration LOOKUP_BACKOFF = Duration.ofMillis(50);
 
     // The limits of one page of keys.
     private static final int PAGE_KEYS = 1_000;
@@ -73,8 +73,7 @@ public final class LeaseMonitor implements AutoCloseable {
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
     private final Semaphore indexBudgetBytes;
-    private final RequestMemoryBudget waitingBudget =
-            new RequestMemoryBudget(HeapBudget.LEASE_WAITS.bytes());
+    private final MemoryBudget waitingBudget = new MemoryBudget(HeapBudget.LEASE_WAITS);
     private final MetricGroup metrics;
     private final Map<LeaseUpdate.Kind, Counter> events = new EnumMap<>(LeaseUpdate.Kind.class);
 
@@ -149,8 +148,7 @@ public final class LeaseMonitor implements AutoCloseable {
             Command command,
             Set<Bytes> leaseIds,
             Function<@Nullable Command, CompletableFuture<R>> propose) {
-        int sizeBytes = RaftCommandCodec.sizeOf(new RaftCommand.Write(command));
-        reserve(sizeBytes);
+        var reserved = reserve(RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
         AttachingWrite write = new AttachingWrite(leaseIds);
         // Register first: a release that misses this write began before the check, which then sees
         // the end.
@@ -166,7 +164,7 @@ public final class LeaseMonitor implements AutoCloseable {
                                         : new Command.RejectEndedLease(Collections.min(ended))))
                 .whenComplete((unused, unused2) -> {
                     attaching.remove(write);
-                    waitingBudget.release(sizeBytes);
+                    reserved.close();
                     write.finished.complete(null);
                 });
     }
@@ -181,7 +179,7 @@ public final class LeaseMonitor implements AutoCloseable {
     public CompletableFuture<Boolean> release(
             LeaderTenure tenure, Bytes leaseId, Consistency consistency) {
         RegionPeer region = tenure.peer();
-        reserve(0);
+        var reserved = reserve(0);
         CompletableFuture<?>[] writes =
                 attaching.stream()
                         .filter(write -> write.leaseIds.contains(leaseId))
@@ -202,7 +200,7 @@ public final class LeaseMonitor implements AutoCloseable {
                                     .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));
                         })
                         .handle((unused, failure) -> {
-                            waitingBudget.release(0);
+                            reserved.close();
                             if (failure != null) {
                                 throw unavailable("cannot release the lease", failure);
                             }
@@ -294,10 +292,12 @@ public final class LeaseMonitor implements AutoCloseable {
         return cleaner;
     }
 
-    private void reserve(int sizeBytes) {
-        if (!waitingBudget.tryReserve(sizeBytes)) {
-            throw RegionErrors.serverIsBusy();
+    private MemoryBudget.Reservation reserve(int sizeBytes) {
+        var reserved = waitingBudget.tryReserveRequest("", sizeBytes, false);
+        if (reserved == null) {
+            throw RegionErrors.serverIsBusy(RejectionReason.WAIT_MEMORY);
         }
+        return reserved;
     }
 
     /**
@@ -306,7 +306,7 @@ public final class LeaseMonitor implements AutoCloseable {
     private static RegionException unavailable(String action, Throwable failure) {
         Throwable cause = Futures.unwrap(failure);
         return RegionErrors.serverIsBusy(
-                LOOKUP_BACKOFF,
+                RejectionReason.LEASE_UNAVAILABLE,
                 action
                         + ": "
                         + Objects.requireNonNullElse(

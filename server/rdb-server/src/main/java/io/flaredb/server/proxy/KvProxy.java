@@ -2,6 +2,7 @@ package io.flaredb.server.proxy;
 
 import com.google.protobuf.Message;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
@@ -12,7 +13,6 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.SnapshotLostException;
-import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -20,9 +20,7 @@ import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.RequestMemoryBudget;
-import io.flaredb.server.admission.TieredMemoryBudget;
-import io.flaredb.server.admission.UserQuota;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
@@ -59,13 +57,13 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private static final Duration STOP_GRACE = Duration.ofSeconds(2);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    static final String SHUTTING_DOWN = "the store is shutting down; use another node";
+    static final String SHUTTING_DOWN =
+            RejectionReason.SHUTTING_DOWN.message("the store is shutting down; use another node");
 
     private final ClusterClient cluster;
     private final LongSupplier ownClusterId;
-    private final TieredMemoryBudget budget;
-    private final UserQuota quota = new UserQuota();
-    private final long maxInFlightBytes;
+    private final MemoryBudget budget;
+
     private final int maxResponseBytes;
     private volatile @Nullable WatchProxy watches;
     private volatile boolean closed;
@@ -87,8 +85,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             long maxInFlightBytes) {
         this.cluster = cluster;
         this.ownClusterId = clusterId;
-        this.maxInFlightBytes = maxInFlightBytes;
-        this.budget = new TieredMemoryBudget(maxInFlightBytes);
+
+        this.budget = new MemoryBudget(HeapBudget.FORWARDED_REQUESTS, maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
     }
 
@@ -124,19 +122,22 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                             null));
             return;
         }
-        int sizeBytes = RequestMemoryBudget.sizeOf((Message) request, maxInFlightBytes);
-        Runnable release =
+        var reserved =
                 tryReserve(
                         context.caller().userName(),
-                        sizeBytes,
+                        MemoryBudget.sizeOf((Message) request),
                         method == KvMethod.LEASE_KEEP_ALIVE || method == KvMethod.EXTENSION_RENEW);
-        if (release == null) {
+        if (reserved == null) {
             responder.fail(rejection());
             return;
         }
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
-        PageAllowance page = new PageAllowance(budget.shared(), deadline, maxResponseBytes);
+        PageAllowance page =
+                new PageAllowance(
+                        budget.newReservation(context.caller().userName()),
+                        deadline,
+                        maxResponseBytes);
         RegionContext user = userOf(context.caller());
         CompletableFuture<R> outcome =
                 local == null || deadline.isExpired()
@@ -152,7 +153,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         }
         outcome.whenComplete((response, error) -> {
             page.release();
-            release.run();
+            reserved.close();
             if (error == null) {
                 respond(method, response, context, responder);
             } else {
@@ -161,39 +162,16 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         });
     }
 
-    /**
-     * Returns the action that releases a request's memory, or null if the store or the user has
-     * none left.
-     */
-    @Nullable Runnable tryReserve(String user, int sizeBytes, boolean isRenewal) {
-        // Like the budget, the quota has reserves for small requests and for renewals.
-        int eighths = isRenewal ? 8 : sizeBytes < CongestionWindow.MIN_REQUEST_BYTES ? 7 : 6;
-        long quotaBytes =
-                Math.min(
-                        (long) sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES,
-                        maxInFlightBytes * 6 / 8);
-        if (!quota.tryReserve(user, quotaBytes, maxInFlightBytes * eighths / 8)) {
-            return null;
-        }
-        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isRenewal);
-        if (reserved == null) {
-            quota.release(user, quotaBytes);
-            return null;
-        }
-        return () -> {
-            reserved.release(sizeBytes);
-            quota.release(user, quotaBytes);
-        };
+    /** Returns null if the store or the user has no memory for a request. */
+    MemoryBudget.@Nullable Reservation tryReserve(String user, int sizeBytes, boolean isRenewal) {
+        return budget.tryReserveRequest(user, sizeBytes, isRenewal);
     }
 
     /** Returns the failure of a request for which {@link #tryReserve} has found no memory. */
     RequestFailure rejection() {
         return closed
                 ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
-                : noEffect(
-                        Code.RESOURCE_EXHAUSTED,
-                        "the store is forwarding too many requests; retry later",
-                        null);
+                : RequestFailure.rejected(RejectionReason.FORWARDING_MEMORY);
     }
 
     /**
@@ -226,7 +204,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                                         deadline.isExpired()
                                                 ? CompletableFuture.failedFuture(
                                                         new UnavailableException(
-                                                                "the store has too many unsent responses"))
+                                                                RejectionReason.RESPONSE_MEMORY
+                                                                        .message()))
                                                 : repeatUntilSendable(
                                                         read.get(), context, deadline, read)));
     }
@@ -251,11 +230,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         if (response instanceof ExtensionResponse || context.hasCapacityFor(response)) {
             responder.respond(response);
         } else if (method.kind() == KvMethod.Kind.READ) {
-            responder.fail(
-                    noEffect(
-                            Code.RESOURCE_EXHAUSTED,
-                            "the store has too many unsent responses; retry later",
-                            null));
+            responder.fail(RequestFailure.rejected(RejectionReason.RESPONSE_MEMORY));
         } else if (response instanceof CompareAndSwapResponse swap
                 && swap.getConflict().hasCurrentValue()) {
             var conflict = swap.getConflict().toBuilder().clearCurrentValue().setValueOmitted(true);
@@ -326,7 +301,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             watchProxy.close();
         }
         Deadline grace = Deadline.after(STOP_GRACE);
-        while (!budget.isEmpty() && !grace.isExpired()) {
+        while (budget.usedBytes() > 0 && !grace.isExpired()) {
             LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
     }

@@ -1,7 +1,10 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.AcquireLockRequest;
@@ -14,7 +17,7 @@ import io.flaredb.proto.kv.RenewLockResponse;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -48,11 +51,11 @@ public final class LockProxy {
     private final DelegatedLocks locks;
     private final KvProxy forwarding;
     private final KvAuthorizer authorizer;
-    private final long maxBytes;
-    private final UserMemoryBudget callMemory;
+
+    private final MemoryBudget callMemory;
 
     /** Separate, so that new calls cannot take the memory for the views of the waiting ones. */
-    private final UserMemoryBudget viewMemory;
+    private final MemoryBudget viewMemory;
 
     private final AtomicInteger waiters = new AtomicInteger();
     private final MetricGroup metrics;
@@ -71,9 +74,9 @@ public final class LockProxy {
         this.locks = locks;
         this.forwarding = forwarding;
         this.authorizer = new KvAuthorizer(environment.accessControl());
-        this.maxBytes = maxBytes;
-        this.callMemory = new UserMemoryBudget(maxBytes / 3 * 2);
-        this.viewMemory = new UserMemoryBudget(maxBytes / 3);
+
+        this.callMemory = new MemoryBudget(HeapBudget.GRPC_LOCKS, maxBytes / 3 * 2);
+        this.viewMemory = new MemoryBudget(HeapBudget.GRPC_LOCKS, maxBytes / 3);
         this.metrics = environment.newMetricGroup();
         metrics.gauge("flaredb.lock.waiters", "gRPC calls that wait for a lock", waiters::get);
     }
@@ -88,11 +91,14 @@ public final class LockProxy {
                 CALL_OVERHEAD_BYTES
                         + 2 * request.getSerializedSize()
                         + NAME_COPIES * request.getName().size();
-        int needed = (int) Math.min(sizeBytes, maxBytes / 2); // the largest value fits any heap
-        if (!callMemory.tryReserve(caller.userName(), needed)) {
-            responder.fail(exhausted("too many calls wait for locks", maxBytes / 3 * 2));
+        long needed =
+                Math.min(sizeBytes, callMemory.maxUserBytes()); // the largest value fits any heap
+        var reserved = callMemory.tryReserve(caller.userName(), needed);
+        if (reserved == null) {
+            responder.fail(exhausted("too many calls wait for locks", callMemory));
             return;
         }
+        var views = viewMemory.newReservation(caller.userName());
         waiters.incrementAndGet();
         run(
                 () ->
@@ -100,20 +106,20 @@ public final class LockProxy {
                                 request,
                                 KvProxy.userOf(caller),
                                 describe(caller),
-                                change -> resizeViews(caller, change),
+                                change -> resize(views, change),
                                 name -> authorizer.requireReadWrite("LockAcquire", caller, name),
                                 cancellation),
                 () -> {
                     waiters.decrementAndGet();
-                    callMemory.release(caller.userName(), needed);
+                    reserved.close();
                 },
                 responder);
     }
 
-    private void resizeViews(CallerIdentity caller, int changeBytes) {
+    private static void resize(MemoryBudget.Reservation views, int changeBytes) {
         if (changeBytes <= 0) {
-            viewMemory.release(caller.userName(), -changeBytes);
-        } else if (!viewMemory.tryReserve(caller.userName(), changeBytes)) {
+            views.release(-changeBytes);
+        } else if (!views.tryAdd(changeBytes)) {
             throw new ViewTooLargeException();
         }
     }
@@ -125,12 +131,14 @@ public final class LockProxy {
                 : "gRPC";
     }
 
-    private static RequestFailure exhausted(String problem, long limitBytes) {
+    private static RequestFailure exhausted(String problem, MemoryBudget budget) {
+        String detail =
+                "%s on this store: the maximum is %d bytes, and three quarters of that per user; use another node, or a larger heap"
+                        .formatted(problem, budget.maxBytes());
         return new RequestFailure(
                 Code.RESOURCE_EXHAUSTED,
-                "%s on this store: the maximum is %d bytes, and three quarters of that per user; use another node, or a larger heap"
-                        .formatted(problem, limitBytes),
-                null);
+                RejectionReason.WAIT_MEMORY.message(detail),
+                new BlockedException(RejectionReason.WAIT_MEMORY));
     }
 
     public void renew(
@@ -163,17 +171,20 @@ public final class LockProxy {
             RequestContext context,
             BiFunction<RegionContext, Deadline, CompletableFuture<R>> operation,
             Responder<R> responder) {
-        Runnable free =
+        var reserved =
                 forwarding.tryReserve(
                         context.caller().userName(),
                         lock.getSerializedSize(),
                         /* isRenewal= */ true);
-        if (free == null) {
+        if (reserved == null) {
             responder.fail(forwarding.rejection());
             return;
         }
         Deadline deadline = Deadline.after(KvProxy.timeoutFor(context.remainingTime()));
-        run(() -> operation.apply(KvProxy.userOf(context.caller()), deadline), free, responder);
+        run(
+                () -> operation.apply(KvProxy.userOf(context.caller()), deadline),
+                reserved::close,
+                responder);
     }
 
     private <R> void run(
@@ -196,7 +207,7 @@ public final class LockProxy {
                                 responder.fail(
                                         exhausted(
                                                 "the watched lock queues have too many keys",
-                                                maxBytes / 3));
+                                                viewMemory));
                             } else { // like a renewal, each of these calls is safe to repeat
                                 responder.fail(
                                         forwarding.classify(

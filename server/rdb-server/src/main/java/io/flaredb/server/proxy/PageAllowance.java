@@ -2,7 +2,7 @@ package io.flaredb.server.proxy;
 
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 
 /**
  * Limits the time and memory that one scan, count or batch get uses to fill its page from several
@@ -11,13 +11,12 @@ import io.flaredb.server.admission.RequestMemoryBudget;
  * <p>The steps of a read run sequentially, so the fields need no lock.
  */
 final class PageAllowance implements ClusterClient.PageLimit {
-    private final RequestMemoryBudget budget;
+    private final MemoryBudget.Reservation memory;
     private final Deadline deadline;
     private final int maxBytes;
-    private long reservedBytes;
 
-    PageAllowance(RequestMemoryBudget budget, Deadline deadline, int maxBytes) {
-        this.budget = budget;
+    PageAllowance(MemoryBudget.Reservation memory, Deadline deadline, int maxBytes) {
+        this.memory = memory;
         this.deadline = deadline;
         this.maxBytes = maxBytes;
     }
@@ -30,20 +29,13 @@ final class PageAllowance implements ClusterClient.PageLimit {
     /** A read may not continue after half of its timeout. */
     @Override
     public boolean tryContinue(long heldBytes) {
-        release();
-        if (deadline.remainingNanos() < deadline.timeoutNanos() / 2
-                || (heldBytes > 0 && !budget.tryReserve(heldBytes))) {
-            return false;
-        }
-        reservedBytes = heldBytes;
-        return true;
+        memory.close();
+        return deadline.remainingNanos() >= deadline.timeoutNanos() / 2
+                && (heldBytes == 0 || memory.tryAdd(heldBytes));
     }
 
     /** Returns the reserved memory to the budget. */
     void release() {
-        if (reservedBytes > 0) {
-            budget.release(reservedBytes);
-            reservedBytes = 0;
-        }
+        memory.close();
     }
 }

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.kv.command.SnapshotHandle;
@@ -152,7 +153,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         Pending<Boolean> earlier = updates.get(update);
         if (earlier == null
                 && handle.exceedsLimit(updates.keySet().stream().map(Update::handle).toList())) {
-            throw RegionErrors.serverIsBusy();
+            throw RegionErrors.serverIsBusy(RejectionReason.READ_SNAPSHOT);
         }
         CompletableFuture<Boolean> lost =
                 earlier == null ? loop.submit(() -> execute(update)) : earlier.result();
@@ -239,7 +240,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
                                     ? lastFailure(range)
                                     : Futures.unwrap(failure).getMessage();
                     throw RegionErrors.serverIsBusy(
-                            Duration.ZERO,
+                            RejectionReason.READ_SNAPSHOT,
                             "the snapshot is waiting for all regions and the placement driver"
                                     + (cause == null || cause.isEmpty()
                                             ? ""

@@ -148,7 +148,7 @@ public final class SnapshotParticipant implements AutoCloseable {
                     Throwable cause = Futures.unwrap(failure);
                     String reason =
                             cause instanceof RegionException e
-                                    ? e.error().getServerIsBusy().getReason()
+                                    ? e.error().getServerIsBusy().getMessage()
                                     : "";
                     throw cause instanceof RegionException || cause instanceof RaftFailure
                             ? new ChangeRejectedException(

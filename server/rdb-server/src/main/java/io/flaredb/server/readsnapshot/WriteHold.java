@@ -26,7 +26,6 @@ import java.util.stream.Stream;
  * itself if the coordinator fails. Confined to the participant's thread.
  */
 final class WriteHold {
-    private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
 
     private enum State {
         PREPARED,
@@ -55,6 +54,7 @@ final class WriteHold {
     private final LongSupplier nanoClock;
     private final PauseListener listener;
     private final List<HeldRegion> regions = new ArrayList<>();
+    private final CompletableFuture<Boolean> aborted = new CompletableFuture<>();
     private State state = State.PREPARED;
     private long drainStartNanos;
     private long stateStartNanos;
@@ -78,7 +78,13 @@ final class WriteHold {
     CompletableFuture<?> prepare(List<LeaderTenure> led) {
         enter(State.PREPARED, PREPARED_TIMEOUT);
         Set<UUID> earlier = led.stream().flatMap(this::writers).collect(Collectors.toSet());
-        return untilAll(led, tenure -> writers(tenure).noneMatch(earlier::contains));
+        return allOf(
+                led.stream()
+                        .map(tenure ->
+                                awaitWriters(
+                                        tenure,
+                                        CompletableFuture.completedFuture(true),
+                                        earlier::contains)));
     }
 
     private Stream<UUID> writers(LeaderTenure tenure) {
@@ -99,11 +105,13 @@ final class WriteHold {
                                     tenure.peer().proposer().barrier().newHold(),
                                     new CompletableFuture<>())));
             lastStep =
-                    untilAll(
-                            led,
-                            tenure ->
-                                    !tenure.peer().proposer().barrier().hasPreparesInFlight()
-                                            && writers(tenure).findAny().isEmpty());
+                    allOf(
+                            regions.stream()
+                                    .map(each ->
+                                            awaitWriters(
+                                                    each.tenure(),
+                                                    each.hold().preparesEnded(),
+                                                    id -> true)));
         }
         require(State.DRAINING);
         return lastStep.thenApply(unused -> regions.stream().map(HeldRegion::tenure).toList());
@@ -162,6 +170,7 @@ final class WriteHold {
     void abort() {
         if (state != State.CUT && state != State.ABORTED) {
             end(State.ABORTED);
+            aborted.complete(true);
         }
         for (HeldRegion each : regions) {
             if (!each.due().isDone()) {
@@ -205,35 +214,45 @@ final class WriteHold {
         stateStartNanos = nowNanos;
     }
 
-    private CompletableFuture<Boolean> untilAll(
-            List<LeaderTenure> led, Predicate<LeaderTenure> isReady) {
-        CompletableFuture<Boolean> ready = new CompletableFuture<>();
-        poll(new ArrayList<>(led), isReady, ready);
-        return ready;
+    private static CompletableFuture<?> allOf(Stream<CompletableFuture<?>> steps) {
+        return CompletableFuture.allOf(steps.toArray(CompletableFuture<?>[]::new));
     }
 
-    /** A region that has lost its leader fails the attempt when it is cut. */
-    private void poll(
-            List<LeaderTenure> remaining,
-            Predicate<LeaderTenure> isReady,
-            CompletableFuture<Boolean> ready) {
-        remaining.removeIf(each -> !each.isCurrent() || isReady.test(each));
-        if (remaining.isEmpty()) {
-            ready.complete(true);
-        } else if (nanoClock.getAsLong() - stateStartNanos > DRAIN_TIMEOUT.toNanos()
-                || state == State.ABORTED) {
-            ready.completeExceptionally(
-                    new ChangeRejectedException(
-                            "a transaction in region "
-                                    + remaining.getFirst().peer().id()
-                                    + " has not finished",
-                            null));
-        } else {
-            thread.schedule(
-                    () -> poll(remaining, isReady, ready),
-                    POLL_INTERVAL.toNanos(),
-                    TimeUnit.NANOSECONDS);
+    /**
+     * Completes after {@code start}, when the region has none of the awaited transactions. A region
+     * that has lost its leader fails the attempt only when it is cut.
+     */
+    private CompletableFuture<?> awaitWriters(
+            LeaderTenure tenure, CompletableFuture<?> start, Predicate<UUID> isAwaited) {
+        CompletableFuture<Boolean> ready = new CompletableFuture<>();
+        Runnable check =
+                () -> {
+                    if (!tenure.isCurrent()
+                            || (start.isDone() && writers(tenure).noneMatch(isAwaited))) {
+                        ready.complete(true);
+                    }
+                };
+        check.run();
+        if (ready.isDone()) {
+            return ready;
         }
+        Runnable wake = () -> Futures.tryExecute(thread, check);
+        tenure.transactions().addReleaseListener(wake);
+        CompletableFuture.anyOf(ready, tenure.ended()).thenRun(wake);
+        start.thenRun(wake);
+        wake.run(); // a release may have preceded the listener
+        Runnable fail =
+                () ->
+                        ready.completeExceptionally(
+                                new ChangeRejectedException(
+                                        "a transaction in region "
+                                                + tenure.peer().id()
+                                                + " has not finished",
+                                        null));
+        aborted.thenRun(fail);
+        thread.schedule(fail, DRAIN_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
+        return ready.whenComplete(
+                (value, failure) -> tenure.transactions().removeReleaseListener(wake));
     }
 
     private void require(State expected) {

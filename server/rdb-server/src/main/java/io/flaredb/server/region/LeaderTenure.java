@@ -89,6 +89,11 @@ public final class LeaderTenure {
                 : RegionErrors.notLeader(peer, peer.state().leader());
     }
 
+    /** Completes when this period ends. The caller must not complete it. */
+    public CompletableFuture<?> ended() {
+        return ended;
+    }
+
     /** Runs an action when this period ends, or now if it has ended. The action must not block. */
     public void whenEnded(Runnable action) {
         ended.thenRun(action);

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -54,7 +55,8 @@ final class PendingProposals {
             Supplier<CompletableFuture<ApplyResult>> proposal) {
         try {
             return pauses.get() > 0
-                    ? CompletableFuture.failedFuture(RegionErrors.serverIsBusy())
+                    ? CompletableFuture.failedFuture(
+                            RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER))
                     : proposal.get();
         } catch (RuntimeException | Error e) { // otherwise the count would leak
             return CompletableFuture.failedFuture(e);

@@ -2,6 +2,7 @@ package io.flaredb.server.region;
 
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.KeyNotInRegion;
@@ -24,10 +25,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Creates the {@link RegionException}s with which a store rejects requests. */
 public final class RegionErrors {
-    /** How long a client waits before it retries a write that a full disk has delayed. */
-    public static final Duration DISK_FULL_BACKOFF = Duration.ofMillis(200);
-
-    private static final Duration DEFAULT_BACKOFF = Duration.ofMillis(20);
 
     private RegionErrors() {}
 
@@ -66,7 +63,7 @@ public final class RegionErrors {
             // The replica has failed, is stopping or is incomplete, so the client should try
             // another.
             case ClosedException unused -> notLeader(region, null);
-            case GroupBusyException unused -> serverIsBusy();
+            case GroupBusyException unused -> serverIsBusy(RejectionReason.RAFT_QUEUE);
             case RuntimeException e -> e;
             default -> new IllegalStateException(cause);
         };
@@ -83,7 +80,8 @@ public final class RegionErrors {
     static RegionException frozen(RegionPeer region) {
         return region.mergePhase() == MergePhase.MERGED
                 ? regionNotFound(region.id().value())
-                : serverIsBusy(DEFAULT_BACKOFF, "region " + region.id() + " is being merged");
+                : serverIsBusy(
+                        RejectionReason.RANGE_CHANGE, "region " + region.id() + " is being merged");
     }
 
     static RegionException keyNotInRegion(Bytes key, Region region) {
@@ -107,31 +105,29 @@ public final class RegionErrors {
                         .build());
     }
 
-    /** The store is briefly overloaded, and suggests the default backoff. */
-    public static RegionException serverIsBusy() {
-        return serverIsBusy(DEFAULT_BACKOFF);
+    /** The store cannot accept the request yet. */
+    public static RegionException serverIsBusy(RejectionReason reason) {
+        return serverIsBusy(reason, reason.message(), reason.backoffMillis());
     }
 
-    /**
-     * The store is overloaded.
-     *
-     * @param backoff the minimum delay before a retry
-     */
-    public static RegionException serverIsBusy(Duration backoff) {
-        return serverIsBusy(backoff, "");
+    /** The same, with a more specific description than the reason's own. */
+    public static RegionException serverIsBusy(RejectionReason reason, String detail) {
+        return serverIsBusy(reason, reason.message(detail), reason.backoffMillis());
     }
 
-    /**
-     * The store cannot accept the request yet, for a reason that the client reports if it gives up.
-     */
-    public static RegionException serverIsBusy(Duration backoff, String reason) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setServerIsBusy(
-                                ServerIsBusy.newBuilder()
-                                        .setBackoffMs(backoff.toMillis())
-                                        .setReason(reason))
-                        .build());
+    /** The same, for a caller that must not retry within the rest of its timeout. */
+    public static RegionException serverIsBusy(RejectionReason reason, Duration remaining) {
+        return serverIsBusy(reason, reason.message(), remaining.toMillis());
+    }
+
+    private static RegionException serverIsBusy(
+            RejectionReason reason, String message, long backoffMillis) {
+        var busy =
+                ServerIsBusy.newBuilder()
+                        .setBackoffMs(backoffMillis)
+                        .setReason(reason.label())
+                        .setMessage(message);
+        return new RegionException(RegionError.newBuilder().setServerIsBusy(busy).build());
     }
 
     /**
@@ -156,7 +152,9 @@ public final class RegionErrors {
     public static RegionException storeNotWritable(String reason) {
         return new RegionException(
                 RegionError.newBuilder()
-                        .setStoreNotWritable(StoreNotWritable.newBuilder().setReason(reason))
+                        .setStoreNotWritable(
+                                StoreNotWritable.newBuilder()
+                                        .setReason(RejectionReason.NOT_WRITABLE.message(reason)))
                         .build());
     }
 

@@ -13,7 +13,13 @@ public final class RegionException extends RuntimeException {
 
     public RegionException(RegionError error) {
         // No stack trace: a busy store throws this thousands of times per second.
-        super(error.getKindCase().name(), null, false, false);
+        super(
+                error.hasServerIsBusy()
+                        ? error.getServerIsBusy().getMessage()
+                        : error.getKindCase().name(),
+                null,
+                false,
+                false);
         this.error = error;
     }
 

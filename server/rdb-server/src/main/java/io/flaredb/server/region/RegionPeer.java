@@ -1,6 +1,7 @@
 package io.flaredb.server.region;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
@@ -28,7 +29,6 @@ import io.flaredb.server.traffic.RequestCounts;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
@@ -38,8 +38,6 @@ import org.jspecify.annotations.Nullable;
 
 /** This store's replica of a region. Thread-safe. */
 public final class RegionPeer {
-    private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
-    private static final Duration RESTORING_BACKOFF = Duration.ofMillis(100);
 
     private final TaskScheduler scheduler;
     private final StorageEngine engine;
@@ -53,6 +51,7 @@ public final class RegionPeer {
     private final SnapshotPins pins;
     private final ReplicaMetadata metadata;
     private final RegionProposer proposer;
+    private final LargeWriteWaitList largeWrites;
     private final ReplicaSpace space;
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
@@ -91,6 +90,7 @@ public final class RegionPeer {
         this.clock = new RegionClock(elapsed);
         this.pins = new SnapshotPins(engine, id, clock);
         this.proposer = new RegionProposer(this, limiter);
+        this.largeWrites = new LargeWriteWaitList(scheduler);
         this.space = new ReplicaSpace(engine, this);
     }
 
@@ -116,6 +116,10 @@ public final class RegionPeer {
 
     public RegionProposer proposer() {
         return proposer;
+    }
+
+    public LargeWriteWaitList largeWrites() {
+        return largeWrites;
     }
 
     public ReplicaSpace space() {
@@ -417,7 +421,7 @@ public final class RegionPeer {
     public void checkNotRestoring() {
         if (isRestoring()) {
             throw RegionErrors.serverIsBusy(
-                    RESTORING_BACKOFF,
+                    RejectionReason.RESTORE,
                     "a backup is being restored; if that was interrupted, repeat 'flaredb backup restore'");
         }
     }
@@ -455,7 +459,7 @@ public final class RegionPeer {
             throw RegionErrors.regionNotFound(id.value());
         }
         if (installing || metadata.snapshotInstallCount() != before) {
-            throw RegionErrors.serverIsBusy(INSTALLING_BACKOFF);
+            throw RegionErrors.serverIsBusy(RejectionReason.REPLICA_INSTALL);
         }
         checkEpochVersion(epochVersion);
     }

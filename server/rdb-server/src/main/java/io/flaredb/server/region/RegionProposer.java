@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -66,7 +67,8 @@ public final class RegionProposer {
                                 () ->
                                         drainingTransactions && isPrepare(entry)
                                                 ? CompletableFuture.failedFuture(
-                                                        RegionErrors.serverIsBusy())
+                                                        RegionErrors.serverIsBusy(
+                                                                RejectionReason.RANGE_CHANGE))
                                                 : batcher.add(entry, tenure, executor));
         return pendingProposals.add(
                 () -> {

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.RaftPeer;
@@ -20,7 +21,7 @@ public record ReplicaSpace(StorageEngine engine, RegionPeer region) {
     public void checkSpaceForData() {
         if (engine.replicas().diskSpace().isLow() && !successorsWithDiskSpace().isEmpty()) {
             throw RegionErrors.serverIsBusy(
-                    RegionErrors.DISK_FULL_BACKOFF,
+                    RejectionReason.NOT_WRITABLE,
                     "disk full; leadership is moving to another store");
         }
         engine.replicas().checkWritable();

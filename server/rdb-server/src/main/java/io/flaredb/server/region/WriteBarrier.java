@@ -1,11 +1,11 @@
 package io.flaredb.server.region;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -39,6 +39,7 @@ public final class WriteBarrier {
         private final AtomicBoolean ending = new AtomicBoolean();
         private volatile boolean pausesWrites;
         private volatile @Nullable Runnable cut;
+        private final CompletableFuture<Boolean> preparesEnded = new CompletableFuture<>();
 
         private Hold() {}
 
@@ -53,6 +54,11 @@ public final class WriteBarrier {
             readGates.add(readGate);
             readGate.thenRun(() -> readGates.remove(readGate));
             resumeReadsIfDrained();
+        }
+
+        /** Completes when no transaction that has passed the barrier can still take locks. */
+        public CompletableFuture<?> preparesEnded() {
+            return preparesEnded;
         }
 
         /** Call it when the cut is applied or abandoned. */
@@ -91,12 +97,8 @@ public final class WriteBarrier {
     public Hold newHold() {
         Hold hold = new Hold();
         holds.add(hold);
+        signalIfPreparesEnded();
         return hold;
-    }
-
-    /** Returns whether a transaction that has passed the barrier may still take locks. */
-    public boolean hasPreparesInFlight() {
-        return preparesInFlight.get() > 0;
     }
 
     /** Completes when there is no hold. */
@@ -160,14 +162,26 @@ public final class WriteBarrier {
             Supplier<CompletableFuture<ApplyResult>> proposal) {
         preparesInFlight.incrementAndGet(); // before reading holds; a drain uses the opposite order
         if (holds.isEmpty()) {
-            return Futures.started(proposal)
-                    .whenComplete((unused, unused2) -> preparesInFlight.decrementAndGet());
+            return Futures.started(proposal).whenComplete((result, failure) -> leavePrepare());
         }
-        preparesInFlight.decrementAndGet();
+        leavePrepare();
         return holds.stream().allMatch(hold -> hold.cut != null)
                 ? nextEnd(hold -> hold.cut != null).thenCompose(unused -> submitPrepare(proposal))
                 : CompletableFuture.failedFuture(
-                        RegionErrors.serverIsBusy(Duration.ZERO, "a snapshot is being opened"));
+                        RegionErrors.serverIsBusy(RejectionReason.READ_SNAPSHOT));
+    }
+
+    private void leavePrepare() {
+        preparesInFlight.decrementAndGet();
+        signalIfPreparesEnded();
+    }
+
+    private void signalIfPreparesEnded() {
+        for (Hold hold : holds) {
+            if (preparesInFlight.get() == 0) {
+                hold.preparesEnded.complete(true);
+            }
+        }
     }
 
     /** Renewals change no keys, and neither does the end of a transaction after the drain. */

@@ -4,7 +4,6 @@ import com.google.common.collect.Lists;
 import com.google.common.collect.Maps;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -17,48 +16,32 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
-import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.server.admission.ExpensiveWriteLimiter;
-import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
-import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
-import io.flaredb.server.transaction.RegionWriter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The entries of {@link KvOperations} that pass requests to extensions. Thread-safe. */
 final class ExtensionOperations {
-    // The backoff grows with the age of a large write, because the retries slow that write down.
-    private static final int AGE_PER_BACKOFF = 4;
-    private static final long MIN_BACKOFF_MILLIS = 50;
-    private static final long MAX_BACKOFF_MILLIS = 400;
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final RegionRouter router;
-    private final ExpensiveWriteLimiter expensiveWrites;
+
     private final Map<String, StoreExtension> byType =
             Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
 
-    ExtensionOperations(
-            StorageEngine engine,
-            KvAuthorizer authorizer,
-            RegionRouter router,
-            TaskScheduler scheduler) {
-        this.expensiveWrites = new ExpensiveWriteLimiter(scheduler::nanoTime);
+    ExtensionOperations(StorageEngine engine, KvAuthorizer authorizer, RegionRouter router) {
         this.engine = engine;
         this.authorizer = authorizer;
         this.router = router;
@@ -112,10 +95,7 @@ final class ExtensionOperations {
                                 operation.permissions().keys(), ExtensionOperations::accessOf));
         return switch (operation) {
             case ExtensionOperation.Query query when method.kind() == KvMethod.Kind.READ ->
-                    read(
-                            scope,
-                            RequestMemoryBudget.sizeOf(request, HeapBudget.QUEUED_READS.bytes()),
-                            query);
+                    read(scope, MemoryBudget.sizeOf(request), query);
             case ExtensionOperation.Update update when method == methodOf(update.command()) ->
                     write(scope, request.getRequestId(), update, caller);
             case ExtensionOperation.Query unused ->
@@ -179,15 +159,7 @@ final class ExtensionOperations {
                     }
                     return responseOf(response.apply(opaque), prefix, router.findLed(prefix));
                 };
-        if (update.isExpensive() || update.blockedSinceMillis() != 0) {
-            return new KvOperation.Transact<>(
-                    scope,
-                    id,
-                    writer ->
-                            startUnlessBlocked(update, caller, writer)
-                                    .thenApply(ResponseMapper::opaque)
-                                    .thenApply(respond));
-        }
+
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
                 scope,
@@ -202,21 +174,8 @@ final class ExtensionOperations {
                             fits
                                     ? opaque
                                     : new CommandResult.Opaque(opaque.retained(), Bytes.EMPTY));
-                });
-    }
-
-    private CompletableFuture<CommandResult> startUnlessBlocked(
-            ExtensionOperation.Update update, CallerIdentity caller, RegionWriter writer) {
-        long sinceMillis = update.blockedSinceMillis();
-        if (sinceMillis != 0) {
-            long ageMillis = writer.tenure().peer().clock().nowMillis() - sinceMillis;
-            long backoffMillis =
-                    Math.clamp(ageMillis / AGE_PER_BACKOFF, MIN_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
-            throw RegionErrors.serverIsBusy(
-                    Duration.ofMillis(backoffMillis), "a large write is in progress");
-        }
-        Supplier<CompletableFuture<CommandResult>> write = () -> writer.writeOnce(update.command());
-        return update.isExpensive() ? expensiveWrites.start(caller.userName(), write) : write.get();
+                },
+                update.scheduling());
     }
 
     private static ExtensionResponse responseOf(

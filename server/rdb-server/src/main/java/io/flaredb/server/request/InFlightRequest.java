@@ -76,7 +76,7 @@ record InFlightRequest<R>(
             fail(RequestFailure.of(exception));
             return;
         }
-        metrics.recordError(method, error.getKindCase(), startNanos);
+        metrics.recordError(method, error, startNanos);
         logIfSlow(error.getKindCase());
         responder.respond(method.errorResponse(addRoutes.apply(error)));
     }

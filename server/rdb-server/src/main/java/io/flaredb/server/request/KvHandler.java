@@ -122,8 +122,7 @@ public final class KvHandler {
         new RestoreOperations(engine, authorizer, environment.meterRegistry()).addTo(operations);
         new TransactionOperations(transactions, authorizer).addTo(operations);
         new SnapshotOperations(snapshots, snapshotSteps, authorizer).addTo(operations);
-        new ExtensionOperations(engine, authorizer, router, environment.scheduler())
-                .addTo(operations);
+        new ExtensionOperations(engine, authorizer, router).addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),
@@ -131,11 +130,13 @@ public final class KvHandler {
         this.localMetrics =
                 new RequestMetrics(
                         environment.meterRegistry(),
+                        traffic.errors(),
                         "flaredb.request.duration",
                         "Key-value requests handled by the store");
         this.forwardingMetrics =
                 new RequestMetrics(
                         environment.meterRegistry(),
+                        traffic.errors(),
                         "flaredb.forwarded.request.duration",
                         "Key-value requests that the store received without a region context");
     }

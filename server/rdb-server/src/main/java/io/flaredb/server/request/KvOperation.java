@@ -9,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
+import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
 import java.util.List;
@@ -32,7 +33,13 @@ sealed interface KvOperation<R> {
     default KvOperation<R> withId(RequestId id) {
         return switch (this) {
             case Write<R> write ->
-                    new Write<>(permission(), scope(), write.command(), id, write.response());
+                    new Write<>(
+                            permission(),
+                            scope(),
+                            write.command(),
+                            id,
+                            write.response(),
+                            write.scheduling());
 
             case Transact<R> transact -> new Transact<>(transact.scope(), id, transact.run());
             default -> throw new IllegalStateException("only a write has a request ID");
@@ -107,14 +114,25 @@ sealed interface KvOperation<R> {
      * Replicates and applies a command.
      *
      * @param id the ID that makes the write idempotent; empty if the request has none
+     * @param scheduling how the write of an extension waits for large writes
      */
     record Write<R>(
             KeyAccess permission,
             KeyScope scope,
             Command command,
             RequestId id,
-            ResponseFactory<R> response)
+            ResponseFactory<R> response,
+            Scheduling scheduling)
             implements KvOperation<R> {
+        Write(
+                KeyAccess permission,
+                KeyScope scope,
+                Command command,
+                RequestId id,
+                ResponseFactory<R> response) {
+            this(permission, scope, command, id, response, Scheduling.IMMEDIATE);
+        }
+
         Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
             this(permission, KeyScope.of(command), command, id, response);
         }

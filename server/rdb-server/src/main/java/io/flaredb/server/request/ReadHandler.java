@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -9,6 +10,7 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.ReadProgress;
+import io.flaredb.server.region.LargeWriteWaitList;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -111,7 +113,7 @@ final class ReadHandler {
             if (footprint != Footprint.NONE
                     && !needsGuard()
                     && overtakingFinishes != transactions().overtakingFinishes()) {
-                throw new BlockedException();
+                throw new BlockedException(RejectionReason.KEY_LOCKED);
             }
             return response;
         }
@@ -158,7 +160,10 @@ final class ReadHandler {
             readIndex =
                     allowsAnyReplica(target)
                             ? NO_WAIT
-                            : awaitReadIndex(checked.region(), read.retainedBytes());
+                            : awaitReadIndex(
+                                    checked.region(),
+                                    request.context().caller().userName(),
+                                    read.retainedBytes());
         } catch (RuntimeException e) {
             request.fail(e);
             return;
@@ -183,13 +188,13 @@ final class ReadHandler {
     /**
      * Counts a waiting read against the memory budget, because a replica may stall indefinitely.
      */
-    private CompletableFuture<?> awaitReadIndex(RegionPeer region, int retainedBytes) {
+    private CompletableFuture<?> awaitReadIndex(RegionPeer region, String user, int retainedBytes) {
         CompletableFuture<?> readIndex = region.readIndex(consistency);
         if (readIndex.isDone()) {
             return readIndex;
         }
-        pool.reserve(retainedBytes);
-        return readIndex.whenComplete((unused, unused2) -> pool.release(retainedBytes));
+        var reserved = pool.reserve(user, retainedBytes);
+        return readIndex.whenComplete((index, failure) -> reserved.close());
     }
 
     /** An intent may belong to a transaction that has already committed in another region. */
@@ -292,9 +297,31 @@ final class ReadHandler {
             CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         try {
             respond(checked, request, progress);
-        } catch (BlockedException ignored) {
-            retryAfterIntents(checked, request);
+        } catch (BlockedException e) {
+            if (LargeWriteWaitList.isCauseOf(e)) {
+                retryAfterLargeWrite(checked, request);
+            } else {
+                retryAfterIntents(checked, request);
+            }
         }
+    }
+
+    private <R> void retryAfterLargeWrite(CheckedRead<R> checked, InFlightRequest<R> request) {
+        var waiter =
+                lockWaits.largeWriteWaiter(
+                        request.context().caller().userName(),
+                        checked.read().retainedBytes(),
+                        request.timeout());
+        checked.region()
+                .largeWrites()
+                .awaitEnd(waiter)
+                .whenComplete((ended, failure) -> {
+                    if (failure == null) {
+                        schedule(checked, request, false);
+                    } else {
+                        request.fail(failure);
+                    }
+                });
     }
 
     /** Completes the request, unless an intent blocks it or the pool postpones it. */
@@ -312,7 +339,7 @@ final class ReadHandler {
                         || request.method() == KvMethod.EXTENSION_GET;
         boolean hasCapacity = request.context().hasResponseCapacity();
         if (!hasCapacity && !isEssential) {
-            request.fail(RegionErrors.serverIsBusy());
+            request.fail(RegionErrors.serverIsBusy(RejectionReason.RESPONSE_MEMORY));
             return;
         }
         R response;
@@ -336,7 +363,7 @@ final class ReadHandler {
         if (hasCapacity || request.context().hasCapacityFor(response)) {
             checked.onResponse().accept(response);
         } else {
-            request.fail(RegionErrors.serverIsBusy());
+            request.fail(RegionErrors.serverIsBusy(RejectionReason.RESPONSE_MEMORY));
         }
     }
 

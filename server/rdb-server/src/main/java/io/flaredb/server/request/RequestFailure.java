@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import com.google.common.base.Throwables;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.kv.transaction.BlockedException;
@@ -18,7 +19,6 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.WriteFailedException;
-import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -64,6 +64,14 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
         INTERNAL
     }
 
+    /** Returns the failure of a request that the store has no capacity to forward. */
+    public static RequestFailure rejected(RejectionReason reason) {
+        return new RequestFailure(
+                Code.RESOURCE_EXHAUSTED,
+                "the request had no effect: " + reason.message(),
+                new BlockedException(reason));
+    }
+
     /** Returns the details if the failure was caused by an expired session, and otherwise null. */
     public @Nullable SessionExpired sessionExpired() {
         for (Throwable each = cause; each != null; each = each.getCause()) {
@@ -85,8 +93,7 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
     public static @Nullable RegionError regionErrorOf(Throwable exception) {
         return switch (unwrap(exception)) {
             case RegionException e -> e.error();
-            case BlockedException e ->
-                    RegionErrors.serverIsBusy(Duration.ZERO, messageOf(e)).error();
+            case BlockedException e -> RegionErrors.serverIsBusy(e.reason()).error();
             case NotWritableException e -> RegionErrors.storeNotWritable(messageOf(e)).error();
             default -> null;
         };

@@ -1,7 +1,9 @@
 package io.flaredb.server.request;
 
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.traffic.RequestErrors;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.util.Locale;
@@ -18,6 +20,7 @@ final class RequestMetrics {
     private static final String OK = "ok";
 
     private final MeterRegistry registry;
+    private final RequestErrors errors;
     private final String name;
     private final String description;
     private final boolean enabled;
@@ -26,8 +29,9 @@ final class RequestMetrics {
     private final AtomicReferenceArray<@Nullable Timer> okTimers =
             new AtomicReferenceArray<>(KvMethod.values().size());
 
-    RequestMetrics(MeterRegistry registry, String name, String description) {
+    RequestMetrics(MeterRegistry registry, RequestErrors errors, String name, String description) {
         this.registry = registry;
+        this.errors = errors;
         this.name = name;
         this.description = description;
         this.enabled = registry != ServerEnvironment.NO_METRICS;
@@ -48,6 +52,11 @@ final class RequestMetrics {
             okTimers.set(method.ordinal(), timer);
         }
         record(timer, startNanos);
+    }
+
+    void recordError(KvMethod<?, ?> method, RegionError error, long startNanos) {
+        errors.reject(error);
+        recordError(method, error.getKindCase(), startNanos);
     }
 
     /**

@@ -162,7 +162,7 @@ final class ReservingReadHandler {
         return !mayChange || tenure.peer().proposer().isIdle()
                 ? CompletableFuture.completedFuture(true)
                 : admission
-                        .propose(tenure, NO_OP, WriteAdmission.UNBATCHED, null, unused -> true)
+                        .propose(tenure, NO_OP, "", WriteAdmission.UNBATCHED, null, unused -> true)
                         .exceptionally(unused -> true);
     }
 }

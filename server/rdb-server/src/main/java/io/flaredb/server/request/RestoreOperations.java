@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RestoreStep;
 import io.flaredb.kv.extension.ExtensionExecutors;
@@ -146,7 +147,7 @@ final class RestoreOperations {
                     ApplyState state = engine.applyState(id);
                     if (!statusOf(state).equals(before)) {
                         // The data may belong to the earlier phase.
-                        throw RegionErrors.serverIsBusy();
+                        throw RegionErrors.serverIsBusy(RejectionReason.RESTORE);
                     }
                     return GetRestoreStateResponse.newBuilder()
                             .setStatus(statusOf(state))

@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -32,7 +33,6 @@ import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.transaction.WaitPolicy;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.CasStep;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -123,8 +123,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 writer -> {
                     // Otherwise the state machine would reject every command in the log entry.
                     if (!part.isWithin(writer.tenure().range())) {
-                        throw RegionErrors.serverIsBusy(
-                                Duration.ZERO, "the region's range has changed");
+                        throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
                     }
                     return coordinator.prepare(part, writer.with(policy));
                 });

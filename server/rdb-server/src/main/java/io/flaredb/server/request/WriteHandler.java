@@ -7,6 +7,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionContext;
@@ -17,6 +18,7 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.region.LargeWriteWaitList;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -28,6 +30,7 @@ import io.flaredb.server.transaction.WaitPolicy;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -170,12 +173,44 @@ final class WriteHandler {
             WaitPolicy policy,
             long owner,
             InFlightRequest<?> request) {
+        if (write.command() instanceof Command.Extension) {
+            return submitToExtension(tenure, write, owner, request);
+        }
         return lockWaits.write(
                 tenure.transactions(),
                 write.command(),
                 policy,
                 request.timeout(),
                 () -> checkLeasesAndPropose(tenure, write, owner, request));
+    }
+
+    /** Transactions cannot lock the keys of an extension, but its large writes block others. */
+    private <R> CompletableFuture<R> submitToExtension(
+            LeaderTenure tenure,
+            KvOperation.Write<R> write,
+            long owner,
+            InFlightRequest<?> request) {
+        LargeWriteWaitList waitList = tenure.peer().largeWrites();
+        Supplier<CompletableFuture<R>> proposal =
+                () -> propose(tenure, write, write.command(), owner, request);
+        Supplier<LargeWriteWaitList.Request> waiter =
+                () ->
+                        lockWaits.largeWriteWaiter(
+                                request.context().caller().userName(),
+                                RaftCommandCodec.sizeOf(new RaftCommand.Write(write.command())),
+                                request.timeout());
+        Supplier<CompletableFuture<R>> later =
+                () -> waitList.awaitEnd(waiter.get()).thenCompose(ended -> proposal.get());
+        return switch (write.scheduling()) {
+            case EXPENSIVE -> waitList.runExpensive(waiter.get(), proposal);
+            case BLOCKED -> later.get();
+            case IMMEDIATE ->
+                    proposal.get()
+                            .exceptionallyCompose(failure ->
+                                    LargeWriteWaitList.isCauseOf(failure)
+                                            ? later.get()
+                                            : CompletableFuture.failedFuture(failure));
+        };
     }
 
     private <R> CompletableFuture<R> checkLeasesAndPropose(
@@ -271,6 +306,7 @@ final class WriteHandler {
         return admission.propose(
                 tenure,
                 command,
+                request.context().caller().userName(),
                 request.context().writeExecutor(),
                 request.context().remainingTime(),
                 applied -> toResponse.apply(dedupResult(applied)));
@@ -311,7 +347,7 @@ final class WriteHandler {
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
             case ApplyResult.Completed(DedupResult result) -> result;
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
-            case ApplyResult.Blocked() -> throw new BlockedException();
+            case ApplyResult.Blocked(var reason) -> throw new BlockedException(reason);
             default ->
                     throw new IllegalStateException(
                             "unexpected result of a client command: " + applied);

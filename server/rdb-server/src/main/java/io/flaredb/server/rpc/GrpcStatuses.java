@@ -33,7 +33,7 @@ final class GrpcStatuses {
                     case DATA_LOSS -> Status.DATA_LOSS;
                     case INTERNAL -> Status.INTERNAL;
                 };
-        return status.withDescription(failure.message());
+        return status.withDescription(failure.message()).withCause(failure.cause());
     }
 
     /** Returns the trailers of a unary key-value call that has failed. */

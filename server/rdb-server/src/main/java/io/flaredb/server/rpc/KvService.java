@@ -1,5 +1,7 @@
 package io.flaredb.server.rpc;
 
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.CasGetRequest;
@@ -8,7 +10,7 @@ import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.KvHandler;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
@@ -29,11 +31,11 @@ public final class KvService {
     /** The status of a call that was not admitted in time. */
     public static final Status OVERLOADED =
             Status.RESOURCE_EXHAUSTED.withDescription(
-                    "the request had no effect: the store is overloaded; retry later");
+                    "the request had no effect: " + RejectionReason.ADMISSION_QUEUE.message());
 
     private final KvHandler handler;
     private final EventLoops loops;
-    private final ResponseMemoryBudget responseBudget;
+    private final MemoryBudget responseBudget;
     private final Set<ServerCommandStream> streams = ConcurrentHashMap.newKeySet();
     private volatile boolean shuttingDown;
 
@@ -46,11 +48,11 @@ public final class KvService {
     public KvService(KvHandler handler, long maxUnsentBytes, EventLoops loops) {
         this.handler = handler;
         this.loops = loops;
-        this.responseBudget = new ResponseMemoryBudget(maxUnsentBytes);
+        this.responseBudget = new MemoryBudget(HeapBudget.UNSENT_RESPONSES, maxUnsentBytes);
     }
 
     /** Returns the budget for the unsent responses of all ports of the store. */
-    public ResponseMemoryBudget responseBudget() {
+    public MemoryBudget responseBudget() {
         return responseBudget;
     }
 

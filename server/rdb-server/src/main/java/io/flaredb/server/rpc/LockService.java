@@ -8,7 +8,7 @@ import io.flaredb.proto.kv.ReleaseLockResponse;
 import io.flaredb.proto.kv.RenewLockResponse;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.proxy.LockProxy;
 import io.flaredb.server.request.RequestFailure;
 import io.grpc.Context;
@@ -27,10 +27,10 @@ public final class LockService extends FlareLockGrpc.FlareLockImplBase {
                     null);
 
     private final EventLoops loops;
-    private final ResponseMemoryBudget responseBudget;
+    private final MemoryBudget responseBudget;
     private volatile @Nullable LockProxy proxy;
 
-    public LockService(EventLoops loops, ResponseMemoryBudget responseBudget) {
+    public LockService(EventLoops loops, MemoryBudget responseBudget) {
         this.loops = loops;
         this.responseBudget = responseBudget;
     }

@@ -1,5 +1,6 @@
 package io.flaredb.server.rpc;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
@@ -12,7 +13,7 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.AdmissionQueue.Ticket;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
@@ -29,7 +30,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -45,7 +45,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>, RequestContext {
     private static final RegionError OVERLOADED =
-            RegionErrors.serverIsBusy(Duration.ofMillis(100), "it is overloaded").error();
+            RegionErrors.serverIsBusy(RejectionReason.ADMISSION_QUEUE).error();
 
     /** Bounds the small responses of a client that does not read them. */
     private static final int MAX_IN_FLIGHT = 2_048;
@@ -69,7 +69,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final Thread loopThread = Thread.currentThread();
     private final CallerIdentity caller = CallerIdentity.current();
     private final @Nullable Deadline deadline = Context.current().getDeadline();
-    private final ResponseMemoryBudget storeBudget;
+    private final MemoryBudget.Reservation unsent;
     private final Consumer<ServerCommandStream> onClose;
 
     // Method references, allocated once.
@@ -80,7 +80,6 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final Queue<BatchResponse> responses = new ConcurrentLinkedQueue<>();
     private final Queue<Ticket> served = new ConcurrentLinkedQueue<>(); // once per command
 
-    private final AtomicLong unsentBytes = new AtomicLong();
     private final AtomicBoolean flushScheduled = new AtomicBoolean();
     private volatile boolean closed; // written only by the event loop
 
@@ -103,12 +102,12 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             KvHandler handler,
             ServerCallStreamObserver<BatchCommandsResponse> call,
             Executor loop,
-            ResponseMemoryBudget storeBudget,
+            MemoryBudget storeBudget,
             Consumer<ServerCommandStream> onClose) {
         this.handler = handler;
         this.call = call;
         this.loop = loop;
-        this.storeBudget = storeBudget.shareOf(caller);
+        this.unsent = storeBudget.newReservation(caller.userName());
         this.onClose = onClose;
         call.disableAutoRequest();
         call.setOnReadyThreshold(MAX_MESSAGE_BYTES);
@@ -137,7 +136,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     @Override
     public boolean hasResponseCapacity() {
-        return isBelowUnsentLimit() && storeBudget.hasCapacity();
+        return isBelowUnsentLimit() && unsent.hasCapacity();
     }
 
     /** The event loop runs a task only after it has dispatched the whole current message. */
@@ -241,7 +240,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
                                     > InboundCall.maxWaitNanos(
                                             timeoutNanosOf(command) - bufferedNanos);
             if (isLate) {
-                entrance.countRejection();
+                entrance.errors().reject(RejectionReason.ADMISSION_QUEUE);
             }
             if (ticket != null && KvService.mayWaitForAnotherClient(command.getCasGet())) {
                 ticket.cancel(1);
@@ -305,9 +304,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     /** Queues a response. May be called from any thread. */
     void send(BatchResponse response, @Nullable Ticket ticket) {
-        int sizeBytes = response.getSerializedSize();
-        unsentBytes.addAndGet(sizeBytes);
-        storeBudget.reserve(sizeBytes);
+        unsent.add(response.getSerializedSize());
         responses.add(response);
         if (ticket != null) {
             served.add(ticket);
@@ -343,7 +340,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private boolean isBelowUnsentLimit() {
-        return unsentBytes.get() < MAX_UNSENT_BYTES;
+        return unsent.sizeBytes() < MAX_UNSENT_BYTES;
     }
 
     private void runOnLoop(Runnable task) {
@@ -422,19 +419,14 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private void releaseBufferedByGrpc() {
-        release(bufferedByGrpcBytes);
+        unsent.release(bufferedByGrpcBytes);
         bufferedByGrpcBytes = 0;
-    }
-
-    private void release(long sizeBytes) {
-        unsentBytes.addAndGet(-sizeBytes);
-        storeBudget.release(sizeBytes);
     }
 
     private void discardResponses() {
         for (BatchResponse next = responses.poll(); next != null; next = responses.poll()) {
 
-            release(next.getSerializedSize());
+            unsent.release(next.getSerializedSize());
         }
     }
 

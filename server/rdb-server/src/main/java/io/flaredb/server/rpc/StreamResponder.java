@@ -6,7 +6,6 @@ import io.flaredb.server.admission.AdmissionQueue.Ticket;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
 import io.flaredb.server.traffic.RequestErrors;
-import io.grpc.Status;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -37,7 +36,7 @@ record StreamResponder<R>(
     public void fail(RequestFailure failure) {
         CommandError error = GrpcStatuses.commandErrorOf(failure);
         if (errors != null) {
-            errors.record(Status.fromCodeValue(error.getCode()).getCode());
+            errors.record(GrpcStatuses.of(failure));
         }
         stream.sendError(commandId, error, ticket);
     }

@@ -3,7 +3,7 @@ package io.flaredb.server.rpc;
 import com.google.protobuf.MessageLite;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
@@ -13,7 +13,6 @@ import io.grpc.stub.ServerCallStreamObserver;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,17 +20,15 @@ import org.jspecify.annotations.Nullable;
  * memory budget until it has been sent or the call is cancelled. Thread-safe.
  */
 public final class UnaryResponder<R> implements Responder<R>, RequestContext {
-    private static final long CLOSED = -1;
 
     private final ServerCallStreamObserver<R> call;
-    private final ResponseMemoryBudget budget;
+    private final MemoryBudget.Reservation unsent;
     private final Executor loop;
     private final Thread loopThread = Thread.currentThread();
     private final CallerIdentity caller = CallerIdentity.current();
     private final @Nullable Deadline deadline = Context.current().getDeadline();
 
-    /** The size of the unsent response, or {@link #CLOSED} once the call has ended. */
-    private final AtomicLong unsentBytes = new AtomicLong();
+    private volatile boolean closed;
 
     /**
      * Must be called on the call's event loop while gRPC is starting the call, because it installs
@@ -43,18 +40,19 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
     public UnaryResponder(
             ServerCallStreamObserver<R> call,
             Executor loop,
-            ResponseMemoryBudget budget,
+            MemoryBudget budget,
             String onBehalfOf) {
         this.loop = loop;
         this.call = call;
         boolean isForwarded = caller.kind() == CallerIdentity.Kind.NODE && !onBehalfOf.isEmpty();
-        this.budget = budget.shareOf(isForwarded ? CallerIdentity.user(onBehalfOf) : caller);
+        this.unsent = budget.newReservation(isForwarded ? onBehalfOf : caller.userName());
         call.setOnCloseHandler(this::onClosed);
         call.setOnCancelHandler(this::onClosed);
     }
 
     private void onClosed() {
-        budget.release(Math.max(0, unsentBytes.getAndSet(CLOSED)));
+        closed = true;
+        unsent.close();
     }
 
     @Override
@@ -65,7 +63,7 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
     /** gRPC also cancels a call when its deadline passes. */
     @Override
     public boolean isCancelled() {
-        return unsentBytes.get() == CLOSED;
+        return closed;
     }
 
     @Override
@@ -77,7 +75,7 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     @Override
     public boolean hasResponseCapacity() {
-        return budget.hasCapacity();
+        return unsent.hasCapacity();
     }
 
     /** The event loop first reads all ready connections, so their writes share a log entry. */
@@ -113,12 +111,12 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
      * once.
      */
     public boolean tryHold(long sizeBytes) {
-        budget.reserve(sizeBytes);
-        boolean isOpen = unsentBytes.compareAndSet(0, sizeBytes);
-        if (!isOpen) {
-            budget.release(sizeBytes);
+        unsent.add(sizeBytes); // before reading closed; onClosed() uses the opposite order
+        if (closed) {
+            unsent.close();
+            return false;
         }
-        return isOpen;
+        return true;
     }
 
     @Override

@@ -1,34 +1,61 @@
 package io.flaredb.server.traffic;
 
+import com.google.common.collect.Maps;
+import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.Status;
+import java.util.EnumSet;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Collectors;
 
 /**
  * Counts the failed, the rejected and the conflicting requests of clients since the start of a
- * store. The ports report to it, because most rejected requests never reach the request handler.
- * The mistakes of a client and redirects do not count. Thread-safe.
+ * store. The ports report the outcomes that clients see, without their mistakes and redirects. A
+ * rejection counts where its limit acts, even if the node that has forwarded the request retries
+ * it. Thread-safe.
  */
 public final class RequestErrors {
     private final LongAdder failed = new LongAdder();
-    private final LongAdder rejected = new LongAdder();
+    private final Map<RejectionReason, LongAdder> rejected =
+            Maps.toMap(EnumSet.allOf(RejectionReason.class), reason -> new LongAdder());
     private final LongAdder conflicts = new LongAdder();
 
-    /** Records the status with which a request has ended. */
-    public void record(Status.Code code) {
-        switch (code) {
-            case RESOURCE_EXHAUSTED -> rejected.increment();
+    public void reject(RejectionReason reason) {
+        Objects.requireNonNull(rejected.get(reason)).increment();
+    }
+
+    /** Records a region error of this store, if it is a rejection. */
+    public void reject(RegionError error) {
+        if (error.hasServerIsBusy()) {
+            reject(RejectionReason.ofLabel(error.getServerIsBusy().getReason()));
+        } else if (error.hasStoreNotWritable()) {
+            reject(RejectionReason.NOT_WRITABLE);
+        }
+    }
+
+    /**
+     * Records the status with which a request has ended. The cause of a rejection has its reason.
+     */
+    public void record(Status status) {
+        switch (status.getCode()) {
+            case RESOURCE_EXHAUSTED ->
+                    reject(
+                            status.getCause() instanceof BlockedException blocked
+                                    ? blocked.reason()
+                                    : RejectionReason.LIMIT_EXCEEDED);
             case UNAVAILABLE, DEADLINE_EXCEEDED, UNKNOWN, INTERNAL, DATA_LOSS -> failed.increment();
             default -> {}
         }
     }
 
-    /** Records the conflict or the region error of a response, if it has one. */
+    /** Records a response that reports a conflict, or a region without a leader. */
     public <R> void record(KvMethod<?, R> method, R response) {
         boolean isConflict =
                 switch (response) {
@@ -44,16 +71,8 @@ public final class RequestErrors {
         if (isConflict) {
             conflicts.increment();
         }
-        record(method.regionError(response));
-    }
-
-    void record(@Nullable RegionError error) {
-        if (error == null) {
-            return;
-        }
-        if (error.hasServerIsBusy() || error.hasStoreNotWritable()) {
-            rejected.increment();
-        } else if (error.hasNotLeader() && !error.getNotLeader().hasLeader()) {
+        RegionError error = method.regionError(response);
+        if (error != null && error.hasNotLeader() && !error.getNotLeader().hasLeader()) {
             failed.increment();
         }
     }
@@ -66,7 +85,14 @@ public final class RequestErrors {
         return conflicts.sum();
     }
 
-    public long rejected() {
-        return rejected.sum();
+    public long rejected(RejectionReason reason) {
+        return Objects.requireNonNull(rejected.get(reason)).sum();
+    }
+
+    /** Returns the counts of the reasons that have occurred, by their labels. */
+    public Map<String, Long> rejected() {
+        return rejected.keySet().stream()
+                .filter(reason -> rejected(reason) > 0)
+                .collect(Collectors.toUnmodifiableMap(RejectionReason::label, this::rejected));
     }
 }

@@ -1,13 +1,17 @@
 package io.flaredb.server.traffic;
 
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
+import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -61,13 +65,42 @@ public final class TrafficMeter {
 
     // Guarded by this.
     private long periodStartNanos;
-    private RequestTotals reported = new RequestTotals(0, 0, 0, 0, 0);
+    private RequestTotals reported = new RequestTotals(0, 0, 0, Map.of(), 0);
 
     public TrafficMeter(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
         this.readLatency = new LatencySampler(nanoClock);
         this.writeLatency = new LatencySampler(nanoClock);
         this.periodStartNanos = nanoClock.getAsLong();
+    }
+
+    /** Adds the meters that show which limits act, and how full the memory budgets are. */
+    public void addLimitMeters(MetricGroup metrics) {
+        for (RejectionReason reason : RejectionReason.values()) {
+            metrics.counter(
+                    "flaredb.rejections",
+                    "Requests that the store rejected without effect",
+                    () -> errors.rejected(reason),
+                    "reason",
+                    reason.label());
+        }
+        for (HeapBudget share : HeapBudget.values()) {
+            String label = share.name().toLowerCase(Locale.ROOT);
+            if (share.isMetered()) {
+                metrics.gauge(
+                        "flaredb.memory.budget.used.bytes",
+                        "Memory that requests hold",
+                        share::usedBytes,
+                        "budget",
+                        label);
+            }
+            metrics.gauge(
+                    "flaredb.memory.budget.capacity.bytes",
+                    "Memory that requests may hold",
+                    share::bytes,
+                    "budget",
+                    label);
+        }
     }
 
     /** Returns the counters to which the store's ports report. */
@@ -128,7 +161,7 @@ public final class TrafficMeter {
                         .setReads(reads)
                         .setWrites(writes)
                         .setFailed(reported.failed() - before.failed())
-                        .setRejected(reported.rejected() - before.rejected())
+                        .putAllRejected(reported.rejectedSince(before))
                         .setConflicts(reported.conflicts() - before.conflicts())
                         .addAllRegions(
                                 active.stream().sorted(BUSIEST_FIRST).limit(MAX_REGIONS).toList())

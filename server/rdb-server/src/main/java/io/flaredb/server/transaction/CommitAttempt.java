@@ -2,6 +2,7 @@ package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
@@ -16,7 +17,6 @@ import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.FailPoint;
-import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -317,12 +317,16 @@ final class CommitAttempt {
         return switch (cause) {
             case InvalidRequestException unused -> new IllegalArgumentException(reason);
             case RequestRejectedException unused -> RegionErrors.storeNotWritable(reason);
-            case FlareDbException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
-            case CrossRegionException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            case FlareDbException unused ->
+                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
+            case CrossRegionException unused ->
+                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
             case RaftOutcomeUnknownException unused ->
-                    RegionErrors.serverIsBusy(Duration.ZERO, reason);
-            case SessionExpiredException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
-            case ReservedException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
+                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
+            case SessionExpiredException unused ->
+                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
+            case ReservedException unused ->
+                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
             default -> new CompletionException(cause);
         };
     }

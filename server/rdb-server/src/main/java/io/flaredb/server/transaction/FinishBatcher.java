@@ -1,6 +1,7 @@
 package io.flaredb.server.transaction;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
@@ -42,7 +43,7 @@ final class FinishBatcher {
             try {
                 timer.schedule(this::flushAll, MAX_DELAY.toNanos(), TimeUnit.NANOSECONDS);
             } catch (RejectedExecutionException closed) {
-                throw RegionErrors.serverIsBusy();
+                throw RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN);
             }
             isScheduled = true;
         }

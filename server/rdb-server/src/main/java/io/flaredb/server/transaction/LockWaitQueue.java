@@ -1,6 +1,9 @@
 package io.flaredb.server.transaction;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -11,9 +14,8 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.admission.RequestMemoryBudget;
-import io.flaredb.server.admission.TieredMemoryBudget;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.server.region.LargeWriteWaitList;
 import io.flaredb.storage.cas.CasStep;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Timer;
@@ -44,12 +46,11 @@ public final class LockWaitQueue {
 
     private final ScheduledExecutorService thread;
     private final LongSupplier nanoClock;
-    private final TieredMemoryBudget budget;
+    private final MemoryBudget budget;
 
     // They are separate, so that users who may only read cannot displace the others.
-    private final UserMemoryBudget writerReservations;
-    private final UserMemoryBudget readerReservations;
-    private final long maxUserBytes;
+    private final MemoryBudget writerReservations;
+    private final MemoryBudget readerReservations;
 
     private final FinishBatcher finishes;
     private final Duration maxWait;
@@ -67,10 +68,10 @@ public final class LockWaitQueue {
             MetricGroup metrics) {
         this.thread = thread;
         this.nanoClock = nanoClock;
-        this.budget = new TieredMemoryBudget(maxBytes - maxBytes / 2);
-        this.maxUserBytes = maxBytes / 8;
-        this.writerReservations = new UserMemoryBudget(maxBytes / 4, maxUserBytes);
-        this.readerReservations = new UserMemoryBudget(maxBytes / 4, maxUserBytes);
+        this.budget = new MemoryBudget(HeapBudget.LOCK_WAITS, maxBytes - maxBytes / 2);
+
+        this.writerReservations = new MemoryBudget(HeapBudget.LOCK_WAITS, maxBytes / 4);
+        this.readerReservations = new MemoryBudget(HeapBudget.LOCK_WAITS, maxBytes / 4);
         this.finishes = new FinishBatcher(thread);
         this.maxWait = maxWait;
         this.waitTime =
@@ -216,6 +217,23 @@ public final class LockWaitQueue {
         return table.blocks(footprint) ? read(table, footprint, retainedBytes, () -> done) : done;
     }
 
+    /**
+     * Describes a request that waits for a large write, within the same memory and time.
+     *
+     * @param timeout the time for which the caller waits, or null if it has set no limit
+     */
+    public LargeWriteWaitList.Request largeWriteWaiter(
+            String user, int sizeBytes, @Nullable Duration timeout) {
+        Duration limit =
+                timeout == null
+                        ? maxWait
+                        : Comparators.min(
+                                maxWait,
+                                timeout.minus(
+                                        timeout.dividedBy(LockWaiter.TIMEOUT_MARGIN_DIVISOR)));
+        return new LargeWriteWaitList.Request(budget, user, sizeBytes, limit);
+    }
+
     /** Begins a read with priority. Without the write permission, its reservations are shared. */
     public ReservingRead beginRead(
             TransactionPriority priority,
@@ -224,7 +242,7 @@ public final class LockWaitQueue {
             BooleanSupplier isCancelled,
             Runnable checkTenure) {
         reservingReads.increment();
-        UserMemoryBudget memory = mayWrite ? writerReservations : readerReservations;
+        MemoryBudget memory = mayWrite ? writerReservations : readerReservations;
         return new ReservingRead(
                 priority, user, mayWrite, memory, nanoClock.getAsLong(), isCancelled, checkTenure);
     }
@@ -235,16 +253,17 @@ public final class LockWaitQueue {
      */
     public CompletableFuture<Boolean> reserve(
             TransactionTable table, ReservingRead read, Footprint keys, int sizeBytes) {
-        int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
-        if (waitingBytes > maxUserBytes || !read.budget().tryReserve(read.user(), waitingBytes)) {
+        var reserved =
+                read.budget()
+                        .tryReserve(read.user(), sizeBytes + MemoryBudget.REQUEST_OVERHEAD_BYTES);
+        if (reserved == null) {
             return CompletableFuture.completedFuture(false);
         }
         CompletableFuture<Boolean> granted = new CompletableFuture<>();
         if (!Futures.tryExecute(thread, () -> queueOf(table).add(read, keys, sizeBytes, granted))) {
-            granted.completeExceptionally(new BlockedException());
+            granted.completeExceptionally(new BlockedException(RejectionReason.SHUTTING_DOWN));
         }
-        return granted.whenComplete(
-                (unused, unused2) -> read.budget().release(read.user(), waitingBytes));
+        return granted.whenComplete((mayChange, failure) -> reserved.close());
     }
 
     private <R> CompletableFuture<R> enqueue(
@@ -269,13 +288,14 @@ public final class LockWaitQueue {
             TransactionTable table, LockWaiter<R> waiter, int sizeBytes) {
         finishes.flush(table);
         // The writes that wait for a reservation must not keep its owner from committing.
-        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, waiter.policy.hasPriority());
+        var reserved = budget.tryReserveRequest("", sizeBytes, waiter.policy.hasPriority());
         if (reserved == null) {
-            return CompletableFuture.failedFuture(new BlockedException());
+            return CompletableFuture.failedFuture(
+                    new BlockedException(RejectionReason.WAIT_MEMORY));
         }
-        waiter.removed.thenRun(() -> reserved.release(sizeBytes));
+        waiter.removed.thenRun(reserved::close);
         if (!Futures.tryExecute(thread, () -> queueOf(table).add(waiter))) {
-            waiter.reject();
+            waiter.reject(RejectionReason.SHUTTING_DOWN);
         }
         return waiter.result.whenComplete((unused2, unused3) ->
                 waitTime.record(nanoClock.getAsLong() - waiter.startNanos, TimeUnit.NANOSECONDS));
@@ -290,10 +310,6 @@ public final class LockWaitQueue {
                                 thread,
                                 nanoClock,
                                 maxWait,
-                                idle -> {
-                                    if (queues.remove(table, idle)) {
-                                        table.onRelease(() -> {});
-                                    }
-                                }));
+                                idle -> queues.remove(table, idle)));
     }
 }

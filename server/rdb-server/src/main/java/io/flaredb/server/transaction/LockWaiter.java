@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -19,12 +20,6 @@ final class LockWaiter<R> {
     private static final Duration PARALLEL_WAIT = Duration.ofMillis(20);
 
     /**
-     * An extension blocks commands without a lock, so only another log entry shows when they may
-     * run.
-     */
-    private static final Duration EXTENSION_RETRY_DELAY = Duration.ofMillis(100);
-
-    /**
      * The state machine can also block a command for a reason that the lock table does not show.
      */
     private static final int IMMEDIATE_ATTEMPTS = 3;
@@ -32,7 +27,7 @@ final class LockWaiter<R> {
     private static final Duration RETRY_DELAY = Duration.ofMillis(10);
 
     /** A rejection needs this fraction of the caller's timeout to arrive in time. */
-    private static final int TIMEOUT_MARGIN_DIVISOR = 5;
+    static final int TIMEOUT_MARGIN_DIVISOR = 5;
 
     final Footprint footprint;
     final @Nullable Command command; // null for a read
@@ -48,6 +43,7 @@ final class LockWaiter<R> {
     boolean delayedByReservation;
     private final Supplier<CompletableFuture<R>> operation;
     private final @Nullable Duration timeout; // of the caller
+    private RejectionReason reason = RejectionReason.KEY_LOCKED; // of the last block
     private boolean delayedByReader;
     private long delayedUntilNanos;
     private long nextAttemptNanos;
@@ -80,8 +76,9 @@ final class LockWaiter<R> {
     }
 
     /** A deferral restarts the maximum wait, because a rejected command would lose its place. */
-    void onBlocked(Duration maxWait, long nowNanos) {
+    void onBlocked(RejectionReason cause, Duration maxWait, long nowNanos) {
         running = false;
+        reason = cause;
         deferred = isDeferrable(command);
         if (deferred) {
             delayedUntilNanos = nowNanos;
@@ -121,14 +118,14 @@ final class LockWaiter<R> {
     void rejectIfLate(Duration maxWait, long nowNanos) {
         Duration limit = policy.held() == WaitPolicy.HeldLocks.ANY_KEYS ? PARALLEL_WAIT : maxWait;
         if (!delayedByReservation && nowNanos - delayedUntilNanos > limit.toNanos()) {
-            reject();
+            reject(reason);
         } else if (timeout != null) {
             long marginNanos = TimeUnit.NANOSECONDS.convert(timeout) / TIMEOUT_MARGIN_DIVISOR;
             if (timeout.minusNanos(nowNanos - startNanos).minusNanos(marginNanos).isNegative()) {
                 result.completeExceptionally(
                         RegionErrors.serverIsBusy(
-                                Duration.ofNanos(Math.max(0, marginNanos)),
-                                "a transaction or an update holds the key"));
+                                delayedByReservation ? RejectionReason.KEY_RESERVED : reason,
+                                Duration.ofNanos(Math.max(0, marginNanos))));
             }
         }
     }
@@ -139,15 +136,13 @@ final class LockWaiter<R> {
 
     CompletableFuture<R> start(long nowNanos) {
         running = true;
-        if (command instanceof Command.Extension) {
-            nextAttemptNanos = nowNanos + EXTENSION_RETRY_DELAY.toNanos();
-        } else if (++attempts >= IMMEDIATE_ATTEMPTS) {
+        if (++attempts >= IMMEDIATE_ATTEMPTS) {
             nextAttemptNanos = nowNanos + RETRY_DELAY.toNanos();
         }
         return Futures.started(operation);
     }
 
-    void reject() {
-        result.completeExceptionally(new BlockedException());
+    void reject(RejectionReason cause) {
+        result.completeExceptionally(new BlockedException(cause));
     }
 }

@@ -6,6 +6,7 @@ import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.tso.TimestampRange;
@@ -112,8 +113,9 @@ final class ParticipantClient {
             if (local.isPresent()) {
                 return local.get()
                         .exceptionally(unused -> {
-                            throw RegionErrors
-                                    .serverIsBusy(); // the attempt in key order classifies it
+                            throw RegionErrors.serverIsBusy(
+                                    RejectionReason.COMMIT_INTERRUPTED); // the attempt in key order
+                            // classifies it
                         })
                         .thenApply(Vote::of);
             }

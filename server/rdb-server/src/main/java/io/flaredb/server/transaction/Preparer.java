@@ -2,6 +2,7 @@ package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -87,7 +88,7 @@ record Preparer(
                 long sliceStartNanos = nanoClock.getAsLong();
                 if (sliceStartNanos - startNanos > MAX_SCAN_TIME.toNanos()) {
                     throw RegionErrors.serverIsBusy(
-                            Duration.ZERO,
+                            RejectionReason.COMMIT_INTERRUPTED,
                             "validating the transaction's scans took more than %d s; scan less data"
                                     .formatted(MAX_SCAN_TIME.toSeconds()));
                 }

@@ -5,7 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -50,19 +50,18 @@ final class ReadReservations {
 
         final Rank rank;
         final long id;
-        final UserMemoryBudget budget;
+        final MemoryBudget.Reservation memory;
         Duration maxDuration = MAX_SHARED;
-        int sizeBytes;
         long expiresAtNanos;
         @Nullable UUID preparedAs;
 
         /** When it first delayed a read. */
         @Nullable Long excludesSinceNanos;
 
-        Reservation(Rank rank, long id, UserMemoryBudget budget) {
+        Reservation(Rank rank, long id, MemoryBudget budget) {
             this.rank = rank;
             this.id = id;
-            this.budget = budget;
+            this.memory = budget.newReservation(rank.user());
         }
 
         Conflict conflictOf(Footprint write, Rank writer, boolean ignoresShared) {
@@ -122,8 +121,7 @@ final class ReadReservations {
                 byRank.computeIfAbsent(
                         rank,
                         unused -> new Reservation(rank, priority.getTimestamp(), read.budget()));
-        if (reservation.budget.tryReserve(rank.user(), sizeBytes + READ_OVERHEAD_BYTES)) {
-            reservation.sizeBytes += sizeBytes + READ_OVERHEAD_BYTES;
+        if (reservation.memory.tryAdd(sizeBytes + READ_OVERHEAD_BYTES)) {
             List<KeyRange> ranges = new ArrayList<>(keys.ranges());
             keys.readKeys().forEach(key -> ranges.add(new KeyRange(key, key.next())));
             ranges.forEach((read.isExclusive() ? reservation.exclusive : reservation.shared)::add);
@@ -224,7 +222,7 @@ final class ReadReservations {
         for (Iterator<Reservation> all = byRank.values().iterator(); all.hasNext(); ) {
             Reservation each = all.next();
             if (hasEnded.test(each)) {
-                each.budget.release(each.rank.user(), each.sizeBytes);
+                each.memory.close();
                 all.remove();
             }
         }

@@ -1,6 +1,7 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -53,6 +54,7 @@ final class RegionWaitQueue {
     private final List<LockWaiter<?>> waiters = new ArrayList<>(); // in arrival order
     private final List<WaitingRead> reads = new ArrayList<>();
     private final AtomicBoolean wakeScheduled = new AtomicBoolean();
+    private final Runnable releaseListener = this::wake;
     private boolean timerScheduled;
     private long lastArrival;
 
@@ -161,7 +163,7 @@ final class RegionWaitQueue {
     }
 
     private void requestPass() {
-        table.onRelease(this::wake);
+        table.addReleaseListener(releaseListener);
         wake();
         if (thread.isShutdown()) {
             runPass();
@@ -196,6 +198,7 @@ final class RegionWaitQueue {
                                 waiter.result.isDone() || (waiter.isPrepare() && waiter.running));
         hasDeferred = waiters.stream().anyMatch(waiter -> waiter.deferred);
         if (waiters.isEmpty() && reads.isEmpty() && reservations.isEmpty()) {
+            table.removeReleaseListener(releaseListener);
             onIdle.accept(this);
         } else {
             scheduleCheck();
@@ -256,7 +259,7 @@ final class RegionWaitQueue {
             return;
         }
         if (thread.isShutdown()) {
-            waiter.reject();
+            waiter.reject(RejectionReason.SHUTTING_DOWN);
         } else if (!isBehindAnother && waiter.isDue(nowNanos) && !table.blocks(waiter.footprint)) {
             waiter.start(nowNanos)
                     .whenComplete((response, failure) -> {
@@ -265,8 +268,9 @@ final class RegionWaitQueue {
                                 reservations.onPrepared(waiter.policy.rank(), part.id());
                             }
                             waiter.result.complete(response);
-                        } else if (!(Futures.unwrap(failure) instanceof BlockedException)
-                                || !Futures.tryExecute(thread, () -> retry(waiter))) {
+                        } else if (!(Futures.unwrap(failure) instanceof BlockedException blocked)
+                                || !Futures.tryExecute(
+                                        thread, () -> retry(waiter, blocked.reason()))) {
                             waiter.result.completeExceptionally(failure);
                         }
                         wake();
@@ -276,8 +280,8 @@ final class RegionWaitQueue {
         }
     }
 
-    private void retry(LockWaiter<?> waiter) {
-        waiter.onBlocked(maxWait, nanoClock.getAsLong());
+    private void retry(LockWaiter<?> waiter, RejectionReason reason) {
+        waiter.onBlocked(reason, maxWait, nanoClock.getAsLong());
         requestPass();
     }
 
@@ -291,15 +295,13 @@ final class RegionWaitQueue {
         }
         if (thread.isShutdown() || nowNanos - read.startNanos() > read.maxWaitNanos()) {
             waiting.granted()
-                    .completeExceptionally(
-                            RegionErrors.serverIsBusy(
-                                    Duration.ZERO,
-                                    "older transactions or updates are waiting for the same keys"));
+                    .completeExceptionally(RegionErrors.serverIsBusy(RejectionReason.KEY_RESERVED));
         } else if (!reservations.excludes(
                         waiting.footprint(), waiting.rank(), read.mayWrite(), nowNanos)
                 && waiters.stream().noneMatch(write -> precedes(write, waiting, nowNanos))) {
             if (read.isCancelled().getAsBoolean()) { // it has kept the rank for a retry until now
-                waiting.granted().completeExceptionally(new BlockedException());
+                waiting.granted()
+                        .completeExceptionally(new BlockedException(RejectionReason.KEY_RESERVED));
                 return;
             }
             reservations.add(

@@ -1,7 +1,7 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.proto.kv.TransactionPriority;
-import io.flaredb.server.admission.UserMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
@@ -16,7 +16,7 @@ public record ReservingRead(
         TransactionPriority priority,
         String user,
         boolean mayWrite,
-        UserMemoryBudget budget,
+        MemoryBudget budget,
         long startNanos,
         BooleanSupplier isCancelled,
         Runnable checkTenure) {

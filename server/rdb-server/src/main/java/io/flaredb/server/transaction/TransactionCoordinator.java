@@ -1,18 +1,18 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
-import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ServerIsBusy;
 import io.flaredb.proto.kv.TxnPrepareResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.admission.ReadPool;
-import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -54,12 +54,7 @@ public final class TransactionCoordinator implements AutoCloseable {
     private final ControlLoop loop;
     private final ScheduledExecutorService thread;
 
-    // Separate, because a transaction that exceeds its budget is admitted only while that is
-    // unused.
-    private final RequestMemoryBudget smallBudget =
-            new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
-    private final RequestMemoryBudget largeBudget =
-            new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
+    private final MemoryBudget budget = new MemoryBudget(HeapBudget.TRANSACTIONS);
 
     private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
     private final Map<RegionRequest, CompletableFuture<CommandResult>> outcomes =
@@ -171,10 +166,9 @@ public final class TransactionCoordinator implements AutoCloseable {
     private CompletableFuture<CommandResult> attempt(
             CommitPlan plan, int sizeBytes, RegionWriter anchor) {
         int retainedBytes = sizeBytes + plan.steps().size() * STEP_OVERHEAD_BYTES;
-        RequestMemoryBudget reserved =
-                retainedBytes < CongestionWindow.LARGE_BYTES ? smallBudget : largeBudget;
-        if (!reserved.tryReserve(retainedBytes)) {
-            throw RegionErrors.serverIsBusy();
+        var reserved = budget.tryReserveRequest(anchor.user(), retainedBytes, false);
+        if (reserved == null) {
+            throw RegionErrors.serverIsBusy(RejectionReason.TRANSACTION_MEMORY);
         }
         CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
         // A fallback would end the reservations of a transaction with priority.
@@ -186,7 +180,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                                 loop.scheduler().nanoTime(),
                                 outcome))
                 .whenComplete((unused, failure) -> {
-                    reserved.release(retainedBytes);
+                    reserved.close();
                     if (failure != null) {
                         outcome.completeExceptionally(failure);
                     }
@@ -259,7 +253,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                                 TimeUnit.NANOSECONDS);
         return priority.thenApplyAsync(value -> ignoresShared ? -Math.abs(value) : value, later)
                 .exceptionally(closed -> {
-                    throw RegionErrors.serverIsBusy();
+                    throw RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN);
                 });
     }
 

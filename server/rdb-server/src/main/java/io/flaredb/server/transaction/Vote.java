@@ -8,6 +8,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.ServerIsBusy;
 import io.flaredb.proto.kv.TxnPrepareResponse;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -50,7 +51,7 @@ public record Vote(CommandResult result, long scanDigest) {
     static @Nullable ServerIsBusy busyReason(Throwable failure) {
         return switch (Futures.unwrap(failure)) {
             case BlockedException e ->
-                    ServerIsBusy.newBuilder().setReason(String.valueOf(e.getMessage())).build();
+                    RegionErrors.serverIsBusy(e.reason()).error().getServerIsBusy();
             case RegionException e when e.error().hasServerIsBusy() -> e.error().getServerIsBusy();
             default -> null;
         };

@@ -1,6 +1,6 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.SequencedMap;
@@ -28,7 +28,8 @@ public final class StreamScheduler<S> {
     private record Unsent(long sizeBytes, long sinceNanos) {}
 
     private final WatchResources resources;
-    private final ResponseMemoryBudget budget;
+    private final MemoryBudget budget;
+    private final MemoryBudget.Reservation memory;
     private final SequencedSet<S> runnable = new LinkedHashSet<>();
     private final SequencedSet<S> waitingForMemory = new LinkedHashSet<>();
     private final SequencedMap<S, Unsent> sending = new LinkedHashMap<>(); // the oldest first
@@ -36,6 +37,7 @@ public final class StreamScheduler<S> {
     public StreamScheduler(WatchResources resources) {
         this.resources = resources;
         this.budget = resources.budget();
+        this.memory = budget.newReservation("");
     }
 
     public void schedule(S stream) {
@@ -59,7 +61,7 @@ public final class StreamScheduler<S> {
 
     /** Removes the next stream to serve. Those that have waited for memory come first. */
     public @Nullable S next() {
-        if (!waitingForMemory.isEmpty() && budget.hasCapacity()) {
+        if (!waitingForMemory.isEmpty() && memory.hasCapacity()) {
             return waitingForMemory.removeFirst();
         }
         return runnable.isEmpty() ? null : runnable.removeFirst();
@@ -72,7 +74,7 @@ public final class StreamScheduler<S> {
 
     /** Counts a response against the budget until {@link #onSent}. */
     public void onSending(S stream, long sizeBytes) {
-        budget.reserve(sizeBytes);
+        memory.add(sizeBytes);
         sending.merge(
                 stream,
                 new Unsent(sizeBytes, resources.scheduler().nanoTime()),
@@ -88,7 +90,7 @@ public final class StreamScheduler<S> {
     public void onSent(S stream) {
         Unsent unsent = sending.remove(stream);
         if (unsent != null) {
-            budget.release(unsent.sizeBytes);
+            memory.release(unsent.sizeBytes);
         }
     }
 

@@ -3,12 +3,13 @@ package io.flaredb.server.watch;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.history.HistoryEvent;
 import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
@@ -68,7 +69,7 @@ final class WatchDispatcher {
     private final WatchAdmission admission;
     private final WatchLimits limits;
     private final WatchMetrics metrics;
-    private final ResponseMemoryBudget budget;
+    private final MemoryBudget.Reservation pageMemory;
     private final StreamScheduler<Stream> scheduler;
     private final TaskScheduler clock;
     private final WatchLoop loop;
@@ -94,7 +95,7 @@ final class WatchDispatcher {
         this.admission = resources.admission();
         this.limits = resources.limits();
         this.metrics = resources.metrics();
-        this.budget = resources.budget();
+        this.pageMemory = resources.budget().newReservation("");
         this.scheduler = new StreamScheduler<>(resources);
         this.catchUp = new CatchUpReader<>(resources, this::load);
     }
@@ -186,7 +187,7 @@ final class WatchDispatcher {
     }
 
     private boolean canScan() {
-        return scans < MAX_CONCURRENT_SCANS && budget.hasCapacity();
+        return scans < MAX_CONCURRENT_SCANS && pageMemory.hasCapacity();
     }
 
     private int responseBytes() {
@@ -260,7 +261,7 @@ final class WatchDispatcher {
     }
 
     static RegionException shuttingDown() {
-        return RegionErrors.serverIsBusy(Duration.ofMillis(20), "the store is shutting down");
+        return RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN);
     }
 
     private void awaitDrained() {
@@ -360,7 +361,7 @@ final class WatchDispatcher {
                 syncPosition = pages.appliedEnd(region.peer());
                 region.whenDispatched(syncPosition, this::schedule);
             } else {
-                redirect(RegionErrors.serverIsBusy());
+                redirect(RegionErrors.serverIsBusy(RejectionReason.KEY_LOCKED));
             }
         }
 
@@ -408,7 +409,7 @@ final class WatchDispatcher {
                                 response,
                                 loaded,
                                 responseBytes(),
-                                budget.hasCapacity() || pageBytes > 0);
+                                pageMemory.hasCapacity() || pageBytes > 0);
                 if (loaded != null && !current.hasChangesBefore(loaded.end())) {
                     catchUp.release(this);
                 }
@@ -450,7 +451,7 @@ final class WatchDispatcher {
         }
 
         private void setPageBytes(long bytes) {
-            budget.reserve(bytes - pageBytes);
+            pageMemory.add(bytes - pageBytes);
             pageBytes = bytes;
         }
 

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.WatchPosition;
@@ -12,8 +14,8 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.admission.ReadPool;
-import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -76,7 +78,7 @@ public final class WatchHandler implements AutoCloseable {
                 new WatchResources(
                         admission,
                         limits,
-                        new ResponseMemoryBudget(limits.maxUnsentBytes()),
+                        new MemoryBudget(HeapBudget.UNSENT_EVENTS, limits.maxUnsentBytes()),
                         WatchMetrics.register(metrics),
                         environment.scheduler());
         this.dispatcher =
@@ -171,7 +173,7 @@ public final class WatchHandler implements AutoCloseable {
             marking.remove(peer, proposal);
             if (failure != null) { // the entry is idempotent, so its outcome does not matter
                 peer.checkIsLeader();
-                throw RegionErrors.serverIsBusy();
+                throw RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER);
             }
             return peer;
         });

@@ -2,6 +2,7 @@ package io.flaredb.server.watch;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
@@ -80,7 +81,8 @@ final class WatchPageReader {
                     long offset = engine.applyState(peer.id()).historyOffset();
                     AppliedPage read = engine.scanVersioned(peer.id(), scan);
                     if (offset != engine.applyState(peer.id()).historyOffset()) {
-                        throw RegionErrors.serverIsBusy(); // a merge is ending the watch
+                        throw RegionErrors.serverIsBusy(
+                                RejectionReason.RANGE_CHANGE); // a merge is ending the watch
                     }
                     return toPage(read, offset);
                 });

@@ -1,12 +1,12 @@
 package io.flaredb.server.watch;
 
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 
 /** The limits, counters and threads that all watches of a store share. Thread-safe. */
 public record WatchResources(
         WatchAdmission admission,
         WatchLimits limits,
-        ResponseMemoryBudget budget,
+        MemoryBudget budget,
         WatchMetrics metrics,
         TaskScheduler scheduler) {}

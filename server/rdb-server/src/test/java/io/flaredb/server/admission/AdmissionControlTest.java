@@ -42,6 +42,7 @@ import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -194,7 +195,8 @@ class AdmissionControlTest {
                                 .hasMessageContaining(
                                         "RESOURCE_EXHAUSTED: the request had no effect"));
         assertThat(decodedPuts).hasValue(LIMIT);
-        assertThat(errors.rejected()).isEqualTo(flood.size() - LIMIT);
+        assertThat(errors.rejected())
+                .isEqualTo(Map.of("admission_queue", (long) flood.size() - LIMIT));
         assertThat(errors.failed()).isZero();
     }
 

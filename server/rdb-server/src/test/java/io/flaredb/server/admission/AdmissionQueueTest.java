@@ -15,7 +15,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class AdmissionQueueTest {
-    private static final long UNIT = RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
+    private static final long UNIT = MemoryBudget.REQUEST_OVERHEAD_BYTES;
 
     private final Queue<Runnable> sweeps = new ArrayDeque<>();
     private final Deque<Ticket> started = new ArrayDeque<>();

@@ -95,7 +95,7 @@ class ReadPoolTest {
         List<String> order = new CopyOnWriteArrayList<>();
         CountDownLatch disk = new CountDownLatch(1);
         try (ReadPool single =
-                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 100, 1 << 20, 1, 1))) {
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 1 << 20, 1, 1))) {
             single.submit(() -> awaitUninterruptibly(disk));
             for (String user : List.of("a", "a", "a", "b")) {
                 single.submit(CallerIdentity.user(user), 0, unused -> order.add(user));
@@ -111,7 +111,7 @@ class ReadPoolTest {
         CountDownLatch disk = new CountDownLatch(1);
         AtomicInteger started = new AtomicInteger();
         try (ReadPool small =
-                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 1 << 20, 1, 1))) {
             try {
                 for (int i = 0; i < 10; i++) {
                     small.submit(
@@ -139,7 +139,7 @@ class ReadPoolTest {
     void oneUserCannotFillTheQueue() {
         CountDownLatch disk = new CountDownLatch(1);
         try (ReadPool small =
-                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 4, 1 << 20, 1, 1))) {
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 16 << 10, 1, 1))) {
             try {
                 assertThatThrownBy(
                                 () -> {
@@ -164,7 +164,7 @@ class ReadPoolTest {
     void expensiveReadsLeaveThreadsForOtherReadsAndOtherUsers() {
         CountDownLatch disk = new CountDownLatch(1);
         try (ReadPool small =
-                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 1 << 20, 1, 1))) {
             try {
                 for (int i = 0; i < 10; i++) {
                     small.submit(

@@ -13,10 +13,10 @@ import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -44,21 +44,27 @@ class WriteAdmissionTest {
             node.start();
             assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
             RegionPeer region = node.regionOf(KEY);
-            WriteAdmission admission = new WriteAdmission(node.engine(), throttle, 1);
+            WriteAdmission admission = new WriteAdmission(node.engine(), throttle, 40 << 10);
             Function<Command, CompletableFuture<?>> write =
                     command ->
                             admission.propose(
                                     region.requireTenure(),
                                     new RaftCommand.Write(command),
+                                    "",
                                     WriteAdmission.UNBATCHED,
                                     null,
                                     result -> result);
             Command put = new Command.CasPut(KEY, KEY, ExpiryChange.KEEP);
             var hold = region.proposer().barrier().newHold();
             hold.pauseWrites();
-            // One write fills the shared budget, and one the reserve for small writes.
-            var paused = List.of(write.apply(put), write.apply(put));
-            assertThatThrownBy(() -> write.apply(put)).isInstanceOf(RegionException.class);
+            List<CompletableFuture<?>> paused = new ArrayList<>();
+            assertThatThrownBy(
+                            () -> {
+                                for (int i = 0; i < 20; i++) {
+                                    paused.add(write.apply(put));
+                                }
+                            })
+                    .hasMessageContaining("[write_memory]");
 
             write.apply(new Command.Finish(UUID.randomUUID(), true)).join();
 

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.MergeSource;
@@ -205,9 +206,9 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         stop(1);
         put(child, "y");
         assertThat(leader(LEFT).propose(new Merge(Step.COMMIT, attempt)).join())
-                .isEqualTo(new ApplyResult.Blocked());
+                .isEqualTo(new ApplyResult.Blocked(RejectionReason.CONFLICTING_CHANGE));
         assertThat(leader(child).propose(new Merge(Step.FREEZE, attempt)).join())
-                .isEqualTo(new ApplyResult.Blocked());
+                .isEqualTo(new ApplyResult.Blocked(RejectionReason.CONFLICTING_CHANGE));
         start(1);
         assertConverges(LEFT, child);
         merge(child);

@@ -255,8 +255,8 @@ class LeaseMonitorTest {
         attach(KEY, LEASE).join();
         leases.delivery = CompletableFuture.failedFuture(new IllegalStateException("no leader"));
 
-        assertThat(attach(FIRST_KEY, LEASE).join().getRegionError().getServerIsBusy().getReason())
-                .isEqualTo("cannot check the lease: no leader");
+        assertThat(attach(FIRST_KEY, LEASE).join().getRegionError().getServerIsBusy().getMessage())
+                .isEqualTo("cannot check the lease: no leader [lease_unavailable]");
         assertThat(startRelease(LEASE).join().getRegionError().hasServerIsBusy()).isTrue();
         assertThat(keyCount()).isOne();
     }

@@ -36,7 +36,7 @@ class KvProxyTest {
                     List.of(HostAndPort.parse("127.0.0.1:1")),
                     InsecureChannelCredentials.create(),
                     new NoRegions());
-    private final KvProxy proxy = new KvProxy(cluster, () -> 0, 1 << 20, 1);
+    private final KvProxy proxy = new KvProxy(cluster, () -> 0, 1 << 20, 10 << 10);
 
     @AfterEach
     void close() {
@@ -90,7 +90,7 @@ class KvProxyTest {
                     .succeedsWithin(WAIT)
                     .returns(Code.UNAVAILABLE, RequestFailure::code)
                     .returns(
-                            "the request had no effect: the store is shutting down; use another node",
+                            "the request had no effect: the store is shutting down; use another node [shutting_down]",
                             RequestFailure::message);
         }
     }

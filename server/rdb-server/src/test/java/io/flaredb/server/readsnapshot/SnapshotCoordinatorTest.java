@@ -355,7 +355,7 @@ class SnapshotCoordinatorTest {
                                 .join()
                                 .getRegionError()
                                 .getServerIsBusy()
-                                .getReason()
+                                .getMessage()
                                 .contains(cause));
     }
 

@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -61,7 +62,9 @@ class InFlightWritesTest {
         ClientRequestId id = new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER);
         CompletableFuture<ApplyResult> retry = write(id).exceptionallyCompose(failure -> write(id));
 
-        proposals.getFirst().completeExceptionally(RegionErrors.serverIsBusy());
+        proposals
+                .getFirst()
+                .completeExceptionally(RegionErrors.serverIsBusy(RejectionReason.WRITE_MEMORY));
 
         assertThat(proposals).hasSize(2);
         assertThat(retry).isNotDone();

@@ -72,7 +72,7 @@ class KvOperationsTest {
 
     @BeforeEach
     void start() {
-        ReadLimits limits = new ReadLimits(2, 100, 1 << 20, MAX_RESPONSE_BYTES, 1 << 20);
+        ReadLimits limits = new ReadLimits(2, 1 << 20, MAX_RESPONSE_BYTES, 1 << 20);
         node = StoreNode.open(dataDir, TestStores.DEFAULTS.withReadLimits(limits), unused -> {});
         node.join(
                 FakePdClient.ofRange(copyFromUtf8("b"), copyFromUtf8("m")),

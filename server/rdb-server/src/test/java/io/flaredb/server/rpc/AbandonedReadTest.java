@@ -2,11 +2,12 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.server.DirectCalls;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.admission.ReadLimits;
-import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
 import java.nio.file.Path;
@@ -27,9 +28,7 @@ class AbandonedReadTest {
 
     @BeforeEach
     void start() {
-        store =
-                new GrpcStoreFixture(
-                        dataDir, new ReadLimits(1, 100, 1 << 20, 10_000, 1 << 20), e -> {});
+        store = new GrpcStoreFixture(dataDir, new ReadLimits(1, 1 << 20, 10_000, 1 << 20), e -> {});
         DirectCalls.blockReadThread(store.node(), release);
     }
 
@@ -45,9 +44,17 @@ class AbandonedReadTest {
         FakeCall<RawGetResponse> waiting = new FakeCall<>();
 
         assertSkipsOnlyCancelledRead(
-                new UnaryResponder<>(cancelled, Runnable::run, new ResponseMemoryBudget(1), ""),
+                new UnaryResponder<>(
+                        cancelled,
+                        Runnable::run,
+                        new MemoryBudget(HeapBudget.UNSENT_RESPONSES, 1),
+                        ""),
                 cancelled,
-                new UnaryResponder<>(waiting, Runnable::run, new ResponseMemoryBudget(1), ""));
+                new UnaryResponder<>(
+                        waiting,
+                        Runnable::run,
+                        new MemoryBudget(HeapBudget.UNSENT_RESPONSES, 1),
+                        ""));
     }
 
     @Test
@@ -78,7 +85,7 @@ class AbandonedReadTest {
                 store.node().handler(),
                 call,
                 Runnable::run,
-                new ResponseMemoryBudget(1),
+                new MemoryBudget(HeapBudget.UNSENT_RESPONSES, 1),
                 unused -> {});
     }
 }

@@ -54,7 +54,7 @@ class HostileRequestTest {
     static void start(@TempDir Path dataDir) {
         store =
                 new GrpcStoreFixture(
-                        dataDir, new ReadLimits(2, 100, 1 << 20, 1 << 20, 1 << 20), FATAL::add);
+                        dataDir, new ReadLimits(2, 1 << 20, 1 << 20, 1 << 20), FATAL::add);
     }
 
     @AfterAll

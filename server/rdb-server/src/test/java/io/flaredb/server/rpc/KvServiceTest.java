@@ -62,7 +62,7 @@ class KvServiceTest {
         store =
                 new GrpcStoreFixture(
                         dataDir,
-                        new ReadLimits(2, 100, 1 << 20, MAX_RESPONSE_BYTES, MAX_UNSENT_BYTES),
+                        new ReadLimits(2, 1 << 20, MAX_RESPONSE_BYTES, MAX_UNSENT_BYTES),
                         fatal::add);
         kv = FlareKvGrpc.newBlockingStub(store.channel());
         context = store.context();

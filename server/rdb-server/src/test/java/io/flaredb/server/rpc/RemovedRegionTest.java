@@ -33,7 +33,7 @@ class RemovedRegionTest {
     void start() {
         store =
                 new GrpcStoreFixture(
-                        dataDir, new ReadLimits(1, 100, 1 << 20, 10_000, 1 << 20), failure -> {});
+                        dataDir, new ReadLimits(1, 1 << 20, 10_000, 1 << 20), failure -> {});
         RawPutRequest put =
                 RawPutRequest.newBuilder()
                         .setContext(store.context())

@@ -3,13 +3,14 @@ package io.flaredb.server.rpc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.grpc.Context;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
@@ -23,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ResponseMemoryBudgetTest {
     private static final int MAX_BYTES = 10_000;
 
-    private final ResponseMemoryBudget budget = new ResponseMemoryBudget(MAX_BYTES);
+    private final MemoryBudget budget = new MemoryBudget(HeapBudget.UNSENT_RESPONSES, MAX_BYTES);
     private final FakeCall<BatchCommandsResponse> slow = new FakeCall<>();
     @TempDir Path dataDir;
     private StoreNode node;

@@ -55,8 +55,7 @@ class StallProbeTest {
     void readPoolIsStalledOnlyIfReadsWaitForBlockedThreads() {
         CompletableFuture<Void> release = new CompletableFuture<>();
         try (ReadPool pool =
-                new ReadPool(
-                        TaskScheduler.SYSTEM, new ReadLimits(1, 10, 1 << 20, 1 << 20, 1 << 20))) {
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 1 << 20, 1 << 20, 1 << 20))) {
             try {
                 StallProbe probe = StallProbe.ofReadPool(pool::backlogPosition);
                 pool.submit(release::join);

@@ -2,6 +2,8 @@ package io.flaredb.server.traffic;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.NotApplied;
@@ -50,20 +52,25 @@ class TrafficMeterTest {
     void reportsErrorsOnceButNotRedirectsOrTheMistakesOfClients() {
         RequestErrors errors = meter.errors();
         List.of(
-                        Status.Code.OK,
-                        Status.Code.INVALID_ARGUMENT,
-                        Status.Code.PERMISSION_DENIED,
-                        Status.Code.UNAVAILABLE,
-                        Status.Code.RESOURCE_EXHAUSTED)
+                        Status.OK,
+                        Status.INVALID_ARGUMENT,
+                        Status.PERMISSION_DENIED,
+                        Status.UNAVAILABLE,
+                        Status.RESOURCE_EXHAUSTED,
+                        Status.RESOURCE_EXHAUSTED.withCause(
+                                new BlockedException(RejectionReason.WAIT_MEMORY)))
                 .forEach(errors::record);
-        errors.record(RegionErrors.serverIsBusy().error());
-        errors.record(RegionErrors.storeNotWritable("full").error());
-        errors.record(
-                RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()).build());
-        errors.record(
-                RegionError.newBuilder()
-                        .setNotLeader(NotLeader.newBuilder().setLeader(Peer.newBuilder().setId(1)))
-                        .build());
+        errors.reject(RegionErrors.serverIsBusy(RejectionReason.KEY_LOCKED).error());
+        errors.reject(RegionErrors.storeNotWritable("full").error());
+        for (NotLeader error :
+                List.of(
+                        NotLeader.getDefaultInstance(),
+                        NotLeader.newBuilder().setLeader(Peer.newBuilder().setId(1)).build())) {
+            errors.record(
+                    KvMethod.COMMIT,
+                    KvMethod.COMMIT.errorResponse(
+                            RegionError.newBuilder().setNotLeader(error).build()));
+        }
         errors.record(KvMethod.COMMIT, CommitResponse.newBuilder().setTimestamp(1).build());
         errors.record(
                 KvMethod.COMMIT,
@@ -73,10 +80,21 @@ class TrafficMeterTest {
         StoreTraffic report = nextReport();
         assertThat(report.getConflicts()).isEqualTo(1);
         assertThat(report.getFailed()).isEqualTo(2);
-        assertThat(report.getRejected()).isEqualTo(3);
-        assertThat(nextReport().getRejected()).isZero();
+        var rejected =
+                Map.of(
+                        "limit_exceeded",
+                        1L,
+                        "wait_memory",
+                        1L,
+                        "key_locked",
+                        1L,
+                        "not_writable",
+                        1L);
+        assertThat(report.getRejectedMap()).isEqualTo(rejected);
+        assertThat(nextReport().getRejectedMap()).isEmpty();
         meter.start(KvMethod.RAW_GET, region).run();
-        assertThat(meter.totals(regions.values())).isEqualTo(new RequestTotals(2, 0, 2, 3, 1));
+        assertThat(meter.totals(regions.values()))
+                .isEqualTo(new RequestTotals(2, 0, 2, rejected, 1));
     }
 
     @Test

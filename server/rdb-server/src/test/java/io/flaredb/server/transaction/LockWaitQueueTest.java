@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -273,7 +274,7 @@ class LockWaitQueueTest {
         assertThat(write).isNotDone();
 
         nowNanos.set(Duration.ofMillis(900).toNanos());
-        assertThatThrownBy(write::join).hasMessageContaining("SERVER_IS_BUSY");
+        assertThatThrownBy(write::join).hasMessageContaining("[key_reserved]");
         writeOfUpdate(queue, "ann", 1, null).join();
         assertThat(afterPass(started)).containsExactly("ann");
     }
@@ -292,7 +293,8 @@ class LockWaitQueueTest {
                                 () ->
                                         attempts.incrementAndGet() < 3
                                                 ? CompletableFuture.failedFuture(
-                                                        new BlockedException())
+                                                        new BlockedException(
+                                                                RejectionReason.LOG_ENTRY_FULL))
                                                 : CompletableFuture.completedFuture(
                                                         attempts.get()));
         assertThat(write.join()).isEqualTo(3);
@@ -316,7 +318,9 @@ class LockWaitQueueTest {
     }
 
     private void defer(CompletableFuture<Boolean> attempt) {
-        afterPass(attempt.completeExceptionally(new BlockedException()));
+        afterPass(
+                attempt.completeExceptionally(
+                        new BlockedException(RejectionReason.LOG_ENTRY_FULL)));
     }
 
     @Test

@@ -105,7 +105,7 @@ class PreparerTest {
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e ->
-                                assertThat(e.error().getServerIsBusy().getReason())
+                                assertThat(e.error().getServerIsBusy().getMessage())
                                         .contains("more than 8 s"));
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -93,7 +94,8 @@ class TransactionCoordinatorTest {
             var hedged = coordinator.commit(PLAN, 1, writer);
             assertThat(writer.commands()).hasSize(1);
 
-            writer.result().completeExceptionally(RegionErrors.serverIsBusy());
+            writer.result()
+                    .completeExceptionally(RegionErrors.serverIsBusy(RejectionReason.WRITE_MEMORY));
             assertThat(List.of(first, hedged))
                     .allMatch(CompletableFuture::isCompletedExceptionally);
             var unused = coordinator.commit(PLAN, 1, writer);

@@ -519,10 +519,7 @@ final class StoreRpcClient {
             case SERVER_IS_BUSY ->
                     new RetryableException(
                             state.recordFailure(
-                                    route,
-                                    error.getServerIsBusy().getReason().isEmpty()
-                                            ? "is busy"
-                                            : "is busy: " + error.getServerIsBusy().getReason()),
+                                    route, "is busy: " + error.getServerIsBusy().getMessage()),
                             state.busyBackoffNanos(
                                     TimeUnit.MILLISECONDS.toNanos(
                                             error.getServerIsBusy().getBackoffMs())),

@@ -167,7 +167,7 @@ public final class ClusterInfoMapper {
                 rates.getReadsPerSecond(),
                 rates.getWritesPerSecond(),
                 rates.getFailedPerSecond(),
-                rates.getRejectedPerSecond(),
+                rates.getRejectedPerSecondMap(),
                 rates.getConflictsPerSecond());
     }
 

@@ -48,7 +48,10 @@ class RegionErrorTest extends SingleStoreFixture {
 
     private static RegionError busy(long backoffMs) {
         return RegionError.newBuilder()
-                .setServerIsBusy(ServerIsBusy.newBuilder().setBackoffMs(backoffMs))
+                .setServerIsBusy(
+                        ServerIsBusy.newBuilder()
+                                .setBackoffMs(backoffMs)
+                                .setMessage("it is full [write_memory]"))
                 .build();
     }
 
@@ -69,7 +72,9 @@ class RegionErrorTest extends SingleStoreFixture {
 
         assertUnavailable(
                 () -> db.raw().put(KEY, VALUE),
-                "store 1 at " + storeServer.address() + " is busy (gave up after 30 s)");
+                "store 1 at "
+                        + storeServer.address()
+                        + " is busy: it is full [write_memory] (gave up after 30 s)");
     }
 
     @Test

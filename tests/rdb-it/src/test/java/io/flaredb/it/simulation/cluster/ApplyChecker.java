@@ -63,7 +63,7 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
             case ApplyResult.Completed(DedupResult.Duplicate unused) ->
                     world.reached("entry deduplicated");
             case ApplyResult.WrongRange() -> world.reached("entry has an old epoch");
-            case ApplyResult.Blocked() -> world.reached("entry blocked");
+            case ApplyResult.Blocked blocked -> world.reached("entry blocked");
             default -> {}
         }
     }

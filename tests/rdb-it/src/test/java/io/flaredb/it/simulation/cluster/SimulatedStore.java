@@ -175,7 +175,10 @@ public final class SimulatedStore {
         return switch (failure) {
             case null -> "";
             case RegionException e ->
-                    (": " + e.error().getKindCase() + " " + e.error().getServerIsBusy().getReason())
+                    (": "
+                                    + e.error().getKindCase()
+                                    + " "
+                                    + e.error().getServerIsBusy().getMessage())
                             .stripTrailing();
             default -> ": " + failure.getMessage();
         };

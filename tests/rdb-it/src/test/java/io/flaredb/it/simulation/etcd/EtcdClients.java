@@ -4,7 +4,7 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -44,9 +44,7 @@ public final class EtcdClients {
     public EtcdClients(SimulatedCluster cluster, List<ByteString> keys) {
         world = cluster.world;
         // The stores of earlier seeds have ended without releasing their reservations.
-        LargeRequestMemory.OF_PROCESS
-                .newReservation()
-                .add(-LargeRequestMemory.OF_PROCESS.usedBytes());
+        EtcdMemory.LARGE_REQUESTS.newReservation("").add(-EtcdMemory.LARGE_REQUESTS.usedBytes());
         model = new EtcdModel(world);
         var stateMachine =
                 new ObservedStateMachine(cluster, model, keys.size(), this::onPendingWrite);

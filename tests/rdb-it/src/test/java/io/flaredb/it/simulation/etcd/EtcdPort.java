@@ -3,6 +3,7 @@ package io.flaredb.it.simulation.etcd;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.mvcc.EtcdError;
@@ -20,7 +21,6 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
-import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
@@ -34,7 +34,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
@@ -94,7 +94,10 @@ final class EtcdPort {
                                 4 << 20));
         var keySpace = new KeySpaceClient(node, NAMESPACE);
         var binder =
-                new CallBinder(() -> loop, new ResponseMemoryBudget(64 << 20), keySpace.limits());
+                new CallBinder(
+                        () -> loop,
+                        new MemoryBudget(HeapBudget.UNSENT_RESPONSES, 64 << 20),
+                        keySpace.limits());
         var terminator = new StreamTerminator(keySpace, Integer.MAX_VALUE);
         process.execute(terminator::start);
         // Long outages are rare, and a watch must survive any change between leader and replica.
@@ -114,9 +117,11 @@ final class EtcdPort {
                         keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
         var mover = new EtcdLeaderMover(node, keySpace, AccessControl.DISABLED.audit());
         Stream.of(
-                        new EtcdKvService(keySpace, binder, new PageMemory(1 << 10)),
+                        new EtcdKvService(
+                                keySpace, binder, new MemoryBudget(HeapBudget.ETCD_PAGES, 1 << 10)),
                         new EtcdLeaseService(keySpace, binder),
-                        new EtcdWatchService(watches),
+                        new EtcdWatchService(
+                                watches, new MemoryBudget(HeapBudget.ETCD_WATCH_REQUESTS)),
                         new EtcdMaintenanceService(keySpace, binder, snapshots, mover))
                 .flatMap(service -> service.bindService().getMethods().stream())
                 .forEach(method ->
