@@ -46,7 +46,7 @@ import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
-import java.util.function.Function;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -104,17 +104,18 @@ public final class RpcServer implements AutoCloseable {
     private static final Duration FORCED_SHUTDOWN_TIMEOUT = Duration.ofSeconds(1);
 
     private final List<Server> servers = new CopyOnWriteArrayList<>();
-    private final Function<HostAndPort, Server> listener;
+    private final List<ServerServiceDefinition> definitions = new ArrayList<>();
     private final HealthReporter health;
     private final ScheduledFuture<?> periodicChecks;
-    private final StreamRegistry builtInStreams;
+    private final StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
     private final StreamRegistry internalStreams =
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
-    private final MutableHandlerRegistry internalServices;
+    private final MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
     private final InboundMemoryLimiter memory;
     private final ConnectionLimiter connections;
     private final HostAndPort address;
     private final Duration grace;
+    private final Duration keepAlive;
     private final EventLoops loops;
     private final ServerEnvironment environment;
     private final @Nullable TlsConnectionGuard tls;
@@ -122,28 +123,52 @@ public final class RpcServer implements AutoCloseable {
     private final AtomicBoolean stopping = new AtomicBoolean();
 
     private RpcServer(
-            Server server,
-            Function<HostAndPort, Server> listener,
-            HealthReporter health,
-            StreamRegistry builtInStreams,
-            MutableHandlerRegistry internalServices,
-            InboundMemoryLimiter memory,
-            ConnectionLimiter connections,
+            HostAndPort requested,
             ServerEnvironment environment,
-            @Nullable TlsConnectionGuard tls,
-            HostAndPort address,
+            List<? extends BindableService> services,
             Duration grace,
-            EventLoops loops) {
-        this.servers.add(server);
-        this.listener = listener;
-        this.builtInStreams = builtInStreams;
-        this.internalServices = internalServices;
-        this.memory = memory;
-        this.connections = connections;
-        this.health = health;
+            EventLoops loops,
+            Duration keepAlive,
+            long maxInFlightBytes) {
         this.environment = environment;
-        this.tls = tls;
-        this.access = environment.accessControl();
+        this.grace = grace;
+        this.loops = loops;
+        this.keepAlive = keepAlive;
+        LongSupplier nanoClock = environment.clock().monotonicClock();
+        access = environment.accessControl();
+        health = new HealthReporter(nanoClock);
+        tls = TlsConnectionGuard.of(environment.serverCredentials(), access.audit());
+        connections =
+                new ConnectionLimiter(
+                        environment.connectionLimits(),
+                        maxInFlightBytes,
+                        keepAlive,
+                        nanoClock,
+                        access.isEnabled());
+        memory =
+                new InboundMemoryLimiter(
+                        maxInFlightBytes, MAX_INBOUND_MESSAGE_BYTES, access.isEnabled(), nanoClock);
+        for (BindableService service :
+                List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
+            ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
+            definitions.add(ServerInterceptors.intercept(definition, builtInStreams));
+        }
+        for (BindableService service : services) {
+            ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
+            definitions.add(definition);
+            health.addService(definition.getServiceDescriptor().getName());
+        }
+
+        servers.add(listen(requested));
+        address = requested.withPort(servers.getFirst().getPort());
+        environment.readiness().add(health::problems);
+        if (!environment.condition().equals(ServerCondition.UNMONITORED)) {
+            environment.condition().measureLagWith(new LagMonitor(loops.group())::lagMillis);
+        }
+        if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
+            access.audit().registerMetrics(environment.meterRegistry());
+            connections.registerMetrics(environment.meterRegistry(), address.toString());
+        }
         long intervalMillis = HealthReporter.UPDATE_INTERVAL.toMillis();
         this.periodicChecks =
                 loops.group()
@@ -156,9 +181,6 @@ public final class RpcServer implements AutoCloseable {
                                 intervalMillis,
                                 intervalMillis,
                                 TimeUnit.MILLISECONDS);
-        this.address = address;
-        this.grace = grace;
-        this.loops = loops;
     }
 
     /**
@@ -215,7 +237,7 @@ public final class RpcServer implements AutoCloseable {
             Duration keepAlive,
             long maxInFlightBytes) {
         try {
-            return listen(
+            return new RpcServer(
                     address, environment, services, grace, loops, keepAlive, maxInFlightBytes);
         } catch (CannotListenException e) {
             loops.close();
@@ -223,107 +245,38 @@ public final class RpcServer implements AutoCloseable {
         }
     }
 
-    private static RpcServer listen(
-            HostAndPort address,
-            ServerEnvironment environment,
-            List<? extends BindableService> services,
-            Duration grace,
-            EventLoops loops,
-            Duration keepAlive,
-            long maxInFlightBytes) {
-        AccessControl access = environment.accessControl();
-        HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
-        StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
-        MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
-        TlsConnectionGuard tls =
-                TlsConnectionGuard.of(
-                        environment.serverCredentials(), environment.accessControl().audit());
-        List<ServerServiceDefinition> definitions = new ArrayList<>();
-        for (BindableService service :
-                List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
-            ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
-            definitions.add(ServerInterceptors.intercept(definition, builtInStreams));
-        }
-        for (BindableService service : services) {
-            ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
-            definitions.add(definition);
-            health.addService(definition.getServiceDescriptor().getName());
-        }
-        ConnectionLimiter connections =
-                new ConnectionLimiter(
-                        environment.connectionLimits(),
-                        maxInFlightBytes,
-                        keepAlive,
-                        environment.clock().monotonicClock(),
-                        access.isEnabled());
-        InboundMemoryLimiter memory =
-                new InboundMemoryLimiter(
-                        maxInFlightBytes,
-                        MAX_INBOUND_MESSAGE_BYTES,
-                        access.isEnabled(),
-                        environment.clock().monotonicClock());
-        Function<HostAndPort, Server> listener =
-                port -> {
-                    NettyServerBuilder builder =
-                            newBuilder(
-                                            port,
-                                            tls == null
-                                                    ? environment.serverCredentials()
-                                                    : tls.credentials(),
-                                            loops,
-                                            keepAlive)
-                                    .decompressorRegistry(NO_DECOMPRESSORS)
-                                    .handshakeTimeout(
-                                            HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                                    .fallbackHandlerRegistry(
-                                            new WrongPortResponder(internalServices))
-                                    .addServices(definitions)
-                                    .addStreamTracerFactory(InboundProgress.FACTORY)
-                                    .intercept(new EagerHeadersInterceptor());
-                    if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
-                        builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
-                    }
-                    builder.channelFactory(
-                                    connections.listenChannels(
-                                            channel -> onAccepted(channel, tls, environment, loops),
-                                            true))
-                            .addTransportFilter(connections.lookup());
-                    memory.install(builder, ConnectionLimiter::channelOf);
-                    builder.intercept(connections.admission());
-                    if (access.isEnabled()) {
-                        // The last interceptor runs first.
-                        builder.addTransportFilter(PeerCertificate.reader(access))
-                                .intercept(new AccessInterceptor(access));
-                    }
-                    try {
-                        return builder.build().start();
-                    } catch (IOException e) {
-                        throw CannotListenException.of(port, e);
-                    }
-                };
-        Server server = listener.apply(address);
-        environment.readiness().add(health::problems);
-        if (!environment.condition().equals(ServerCondition.UNMONITORED)) {
-            environment.condition().measureLagWith(new LagMonitor(loops.group())::lagMillis);
-        }
+    private Server listen(HostAndPort port) {
+        NettyServerBuilder builder =
+                newBuilder(
+                                port,
+                                tls == null ? environment.serverCredentials() : tls.credentials(),
+                                loops,
+                                keepAlive)
+                        .decompressorRegistry(NO_DECOMPRESSORS)
+                        .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                        .fallbackHandlerRegistry(new WrongPortResponder(internalServices))
+                        .addServices(definitions)
+                        .addStreamTracerFactory(InboundProgress.FACTORY)
+                        .intercept(new EagerHeadersInterceptor());
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
-            access.audit().registerMetrics(environment.meterRegistry());
-            connections.registerMetrics(
-                    environment.meterRegistry(), address.withPort(server.getPort()).toString());
+            builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
         }
-        return new RpcServer(
-                server,
-                listener,
-                health,
-                builtInStreams,
-                internalServices,
-                memory,
-                connections,
-                environment,
-                tls,
-                address.withPort(server.getPort()),
-                grace,
-                loops);
+        builder.channelFactory(
+                        connections.listenChannels(
+                                channel -> onAccepted(channel, tls, environment, loops), true))
+                .addTransportFilter(connections.lookup());
+        memory.install(builder, ConnectionLimiter::channelOf);
+        builder.intercept(connections.admission());
+        if (access.isEnabled()) {
+            // The last interceptor runs first.
+            builder.addTransportFilter(PeerCertificate.reader(access))
+                    .intercept(new AccessInterceptor(access));
+        }
+        try {
+            return builder.build().start();
+        } catch (IOException e) {
+            throw CannotListenException.of(port, e);
+        }
     }
 
     /** Returns a builder with the settings that all ports have in common. */
@@ -456,7 +409,7 @@ public final class RpcServer implements AutoCloseable {
      * @throws CannotListenException if the address cannot be bound
      */
     public int listenAlso(HostAndPort other) {
-        Server server = listener.apply(other);
+        Server server = listen(other);
         servers.add(server);
         return server.getPort();
     }

@@ -37,8 +37,6 @@ final class CallMemory implements InboundCall {
     /** A stream that delivers this much without waiting gets as much more window. */
     private static final int FAST_STREAM_BYTES = 1 << 20;
 
-    private static final int PREFIX_BYTES = 5;
-
     /** The heap size of a buffered frame, without its content. */
     private static final int FRAGMENT_BYTES = 128;
 
@@ -72,6 +70,34 @@ final class CallMemory implements InboundCall {
         }
     }
 
+    /** The progress of a call's single request. A stream of requests stays {@code Receiving}. */
+    private sealed interface State {
+        /** The request is arriving, and may be evicted. */
+        record Receiving() implements State {}
+
+        /**
+         * Flow control keeps the rest of a large request at the client until there is memory for
+         * it.
+         *
+         * @param start counts the part that has arrived
+         */
+        record Paused(Reservation start, long sinceNanos) implements State {}
+
+        /** The request is complete, but waits for admission. It may be evicted without effect. */
+        record Suspended(long sinceNanos) implements State {}
+
+        /**
+         * The handler has the request. A unary call is pinned until {@link CallMemory#onFinished}.
+         */
+        record Executing() implements State {}
+
+        State RECEIVING = new Receiving();
+        State EXECUTING = new Executing();
+    }
+
+    /** The service that admits a unary call once its request is complete. */
+    private record Admission(long maxPauseNanos, Runnable onReceived) {}
+
     /** The HTTP/2 stream of the call. */
     interface Transport {
         /** Fails the call, and frees its buffers. */
@@ -98,36 +124,36 @@ final class CallMemory implements InboundCall {
     private final Transport transport;
     private final Reservation call;
     private final Reservation messages;
+    private final MessagePrefixReader prefixes;
 
     /** Whether any reservation is in use. Most calls need none. */
     private volatile boolean isCounted;
 
     private volatile boolean isFinished;
 
-    /** Whether the single request of the call has been passed to its handler. */
-    private boolean isExecuted;
+    private State state = State.RECEIVING;
+    private @Nullable Admission admission;
 
-    private boolean isSuspended;
-    private long suspendedNanos;
+    /** Counts this call until it is admitted. */
     private @Nullable CallBacklog backlog;
-    private @Nullable Runnable onReceived;
-    private long maxPauseNanos;
-    private long pausedNanos;
-
-    /** Counts the start of a request while its remainder waits at the client. */
-    private @Nullable Reservation pausedUpload;
 
     private boolean hasGrownWindow;
+
+    // The last message of a stream.
     private long deliveredBytes;
-    private long decodedBytes; // of a stream's last message
+    private long decodedBytes;
     private long retainedBytes;
     private long bytesSinceWait;
+
     private long callBytes;
-    private int prefixPosition;
-    private long messageBytes;
-    private long missingBytes;
+
+    /** The announced messages that the handler has not taken over. */
     private long heldBytes;
+
+    /** The overhead of the frames in which they have arrived. */
     private long fragmentBytes;
+
+    /** The size of {@link #messages}. */
     private long reservedBytes;
 
     CallMemory(
@@ -141,6 +167,7 @@ final class CallMemory implements InboundCall {
         this.type = type;
         this.limits = limits;
         this.transport = transport;
+        this.prefixes = new MessagePrefixReader(limits.maxMessageBytes());
         this.call =
                 limits.calls().newReservation(caller, channel, () -> fail(limits.tooManyCalls()));
         this.messages =
@@ -165,16 +192,18 @@ final class CallMemory implements InboundCall {
 
     /** Counts a frame before gRPC receives it. Returns false if that has failed the call. */
     boolean beforeFrame(ByteBuf data, boolean isLast) {
-        if (!readPrefixes(data)) {
+        long announcedBytes = prefixes.read(data);
+        if (announcedBytes < 0) {
             transport.fail(
                     limits.isAnonymous()
                             ? InboundMemoryLimiter.ANONYMOUS_REQUEST_TOO_LARGE
                             : Status.RESOURCE_EXHAUSTED.withDescription(
                                     "gRPC message exceeds maximum size %d: %d"
-                                            .formatted(maxMessageBytes(), messageBytes)),
+                                            .formatted(maxMessageBytes(), prefixes.messageBytes())),
                     false);
             return false;
         }
+        heldBytes += announcedBytes;
         if (heldBytes > SMALL_BYTES && !tryReserveOrPause(isLast)) {
             fail(tooManyMessages());
             return false;
@@ -183,13 +212,13 @@ final class CallMemory implements InboundCall {
     }
 
     private boolean tryReserveOrPause(boolean isLast) {
-        if (pausedUpload != null) {
+        if (state instanceof State.Paused) {
             return !isLast;
         }
         if (hasGrownWindow || heldBytes <= INITIAL_WINDOW_BYTES || !type.clientSendsOneMessage()) {
             return tryReserveMessages();
         }
-        boolean mayPause = onReceived != null && !isLast;
+        boolean mayPause = admission != null && !isLast;
         if (!(mayPause && transport.hasPausedUploads() && heldBytes > LARGE_BYTES)
                 && tryStartUpload(mayPause)) {
             return true;
@@ -201,7 +230,7 @@ final class CallMemory implements InboundCall {
         isCounted = true;
         // Requests that can wait leave room for those that other stores have admitted.
         long limit =
-                onReceived == null
+                admission == null
                         ? messageLimit()
                         : Math.clamp(2 * heldBytes, messageLimit() / 2, messageLimit());
         if (!messages.tryResize(heldBytes, limit, canWait)) {
@@ -215,13 +244,13 @@ final class CallMemory implements InboundCall {
 
     private boolean tryPauseUpload() {
         isCounted = true;
-        pausedUpload =
+        Reservation start =
                 limits.pausedUploads()
                         .newReservation(caller, channel, () -> fail(tooManyMessages()));
-        if (!pausedUpload.tryResize(INITIAL_WINDOW_BYTES)) {
+        state = new State.Paused(start, System.nanoTime());
+        if (!start.tryResize(INITIAL_WINDOW_BYTES)) {
             return false;
         }
-        pausedNanos = System.nanoTime();
         transport.pollUpload();
         return true;
     }
@@ -231,7 +260,11 @@ final class CallMemory implements InboundCall {
      * Returns whether it has resumed.
      */
     boolean pollUpload(boolean isFirst) {
-        long waitedNanos = System.nanoTime() - pausedNanos;
+        if (!(state instanceof State.Paused paused)) {
+            return true;
+        }
+        long waitedNanos = System.nanoTime() - paused.sinceNanos();
+        long maxPauseNanos = Objects.requireNonNull(admission).maxPauseNanos();
         if (waitedNanos > maxPauseNanos) {
             fail(tooManyMessages());
         } else if (isFirst && tryStartUpload(waitedNanos < maxPauseNanos / 2)) {
@@ -241,38 +274,39 @@ final class CallMemory implements InboundCall {
         return false;
     }
 
+    /** Gives up the place of a paused or suspended call. */
     private void endWait() {
-        if (isSuspended && backlog != null) {
-            backlog.onResumed(suspendedNanos);
+        if (state instanceof State.Paused paused) {
+            paused.start().close();
+            state = State.RECEIVING;
+        } else if (state instanceof State.Suspended suspended && backlog != null) {
+            backlog.onResumed(suspended.sinceNanos());
             backlog = null;
         }
-        if (pausedUpload != null) {
-            pausedUpload.close();
-            pausedUpload = null;
-        }
+    }
+
+    private boolean isComplete() {
+        return state instanceof State.Suspended || state instanceof State.Executing;
     }
 
     @Override
     public void awaitRequest(long maxWaitNanos, MethodQueue methodQueue, Runnable onReceived) {
         this.backlog = transport.backlog(methodQueue);
         backlog.addReceiving(1);
-        this.maxPauseNanos = maxWaitNanos;
-        this.onReceived = onReceived;
+        this.admission = new Admission(maxWaitNanos, onReceived);
     }
 
     @Override
     public long messageBytes() {
-        return type.clientSendsOneMessage() ? messageBytes : deliveredBytes;
+        return type.clientSendsOneMessage() ? prefixes.messageBytes() : deliveredBytes;
     }
 
     @Override
     public void suspend() {
         if (hasGrownWindow) { // large requests must not delay small ones
             backlog = null;
-        } else if (backlog != null) {
-            suspendedNanos = backlog.onSuspended();
         }
-        isSuspended = true;
+        state = new State.Suspended(backlog == null ? 0 : backlog.onSuspended());
         if (callBytes > 0) {
             call.unpin();
         }
@@ -284,8 +318,11 @@ final class CallMemory implements InboundCall {
     @Override
     public boolean tryResume() {
         endWait();
-        isSuspended = !tryPin();
-        return !isSuspended;
+        if (!tryPin()) {
+            return false;
+        }
+        state = State.EXECUTING;
+        return true;
     }
 
     private boolean tryPin() {
@@ -293,8 +330,8 @@ final class CallMemory implements InboundCall {
     }
 
     private boolean tryExecute() {
-        if (heldBytes
-                <= SMALL_BYTES) { // counts with the call, so that large requests evict no watches
+        // A small request counts with the call, so that large requests evict no watches.
+        if (heldBytes <= SMALL_BYTES) {
             if (callBytes > 0 && !tryReserveCall(callBytes + heldBytes)) {
                 fail(limits.tooManyCalls());
                 return false;
@@ -303,51 +340,30 @@ final class CallMemory implements InboundCall {
             fragmentBytes = 0;
         }
         // This fails only after an eviction, which is about to fail the call.
-        isExecuted = tryReserveMessages() && (type != MethodType.UNARY || tryPin());
-        return isExecuted;
+        if (!tryReserveMessages() || (type == MethodType.UNARY && !tryPin())) {
+            return false;
+        }
+        state = State.EXECUTING;
+        return true;
     }
 
     /** Counts what gRPC has retained of a frame. */
     void afterFrame(int frameBytes) {
-        if (isExecuted && onReceived != null) {
+        if (isComplete() && admission != null) {
             Objects.requireNonNull(backlog).addReceiving(-1);
-            onReceived.run();
+            admission.onReceived().run();
         }
-        if (heldBytes == 0 || isExecuted) {
+        if (heldBytes == 0 || isComplete()) {
             return;
         }
         fragmentBytes += FRAGMENT_BYTES;
-        if (pausedUpload != null
-                ? !pausedUpload.tryResize(Math.max(INITIAL_WINDOW_BYTES, fragmentBytes))
+        if (state instanceof State.Paused paused
+                ? !paused.start().tryResize(Math.max(INITIAL_WINDOW_BYTES, fragmentBytes))
                 : !tryReserveMessages()) {
             fail(tooManyMessages());
         } else {
             messages.onReceived(frameBytes);
         }
-    }
-
-    /** Returns false at a message that is too large. */
-    private boolean readPrefixes(ByteBuf data) {
-        int index = data.readerIndex();
-        while (index < data.writerIndex()) {
-            if (missingBytes > 0) {
-                int skipped = (int) Math.min(missingBytes, data.writerIndex() - index);
-                missingBytes -= skipped;
-                index += skipped;
-                continue;
-            }
-            int next = data.getUnsignedByte(index++);
-            messageBytes = prefixPosition == 0 ? 0 : (messageBytes << 8) | next; // skips the flags
-            if (++prefixPosition == PREFIX_BYTES) {
-                if (messageBytes > maxMessageBytes()) {
-                    return false;
-                }
-                prefixPosition = 0;
-                missingBytes = messageBytes;
-                heldBytes += PREFIX_BYTES + messageBytes;
-            }
-        }
-        return true;
     }
 
     /** Called when gRPC passes a message to the handler. */
@@ -362,7 +378,7 @@ final class CallMemory implements InboundCall {
             hasGrownWindow = true;
             transport.growWindow(FAST_STREAM_BYTES);
         }
-        heldBytes -= PREFIX_BYTES + wireBytes;
+        heldBytes -= MessagePrefixReader.PREFIX_BYTES + wireBytes;
         fragmentBytes = 0;
         // A frame with many small messages takes the pool's lock only once.
         if (reservedBytes > 0 && (heldBytes == 0 || reservedBytes - heldBytes > SMALL_BYTES)) {
@@ -390,7 +406,7 @@ final class CallMemory implements InboundCall {
         this.decodedBytes += decodedBytes;
         if (type.clientSendsOneMessage()) {
             heldBytes += decodedBytes;
-            if ((isExecuted && type == MethodType.UNARY && !messages.tryPin())
+            if ((isComplete() && type == MethodType.UNARY && !messages.tryPin())
                     || !tryReserveMessages()) {
                 throw tooManyMessages().asRuntimeException(retryPushback());
             }
@@ -412,7 +428,8 @@ final class CallMemory implements InboundCall {
     private long messageLimit() {
         long maxBytes = limits.messages().maxBytes();
         boolean isSingle = type.clientSendsOneMessage();
-        if (limits.isAnonymous() || (isSingle ? heldBytes : messageBytes) > LARGE_BYTES) {
+        if (limits.isAnonymous()
+                || (isSingle ? heldBytes : prefixes.messageBytes()) > LARGE_BYTES) {
             return maxBytes;
         }
         return isSingle && heldBytes > SMALL_BYTES ? maxBytes + maxBytes / 2 : 2 * maxBytes;
@@ -425,7 +442,7 @@ final class CallMemory implements InboundCall {
 
     private void fail(Status status) {
         // RESOURCE_EXHAUSTED would claim that the request had no effect.
-        if (isExecuted && !isSuspended && type == MethodType.UNARY) {
+        if (state instanceof State.Executing && type == MethodType.UNARY) {
             transport.fail(Status.CANCELLED.withDescription(status.getDescription()), false);
         } else { // earlier requests of a stream may have been applied
             transport.fail(status, type.clientSendsOneMessage());
@@ -449,7 +466,7 @@ final class CallMemory implements InboundCall {
     }
 
     void release() {
-        if (backlog != null && !isExecuted) {
+        if (backlog != null && !isComplete()) {
             backlog.addReceiving(-1);
         }
         endWait();
