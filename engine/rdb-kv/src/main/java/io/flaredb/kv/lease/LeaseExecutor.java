@@ -94,20 +94,12 @@ public final class LeaseExecutor {
         if (sequence == 0) {
             throw new IllegalArgumentException("the region has no lease ID left");
         }
-        Bytes leaseId =
-                Bytes.wrap(
-                        ByteBuffer.allocate(2 * Long.BYTES)
-                                .putLong(grant.idPrefix())
-                                .putLong(sequence)
-                                .array());
+        ByteBuffer id = ByteBuffer.allocate(2 * Long.BYTES).putLong(grant.idPrefix());
+        Bytes leaseId = Bytes.wrap(id.putLong(sequence).array());
         checkInRegion(leaseId);
         batch.raise(RegionVariable.LEASE_SEQUENCE, sequence);
         counts.add(grant.owner(), 1);
-        put(
-                leaseId,
-                new LeaseRecord(
-                        grant.ttlMillis(), deadlineAfter(grant.ttlMillis()), 0, grant.owner()),
-                LeaseUpdate.Kind.GRANTED);
+        put(leaseId, started(grant.ttlMillis(), grant.owner()), LeaseUpdate.Kind.GRANTED);
         return new CommandResult.LeaseGranted(leaseId);
     }
 
@@ -124,14 +116,7 @@ public final class LeaseExecutor {
             }
         }
         renewable.forEach((leaseId, lease) ->
-                put(
-                        leaseId,
-                        new LeaseRecord(
-                                lease.ttlMillis(),
-                                deadlineAfter(lease.ttlMillis()),
-                                0,
-                                lease.owner()),
-                        LeaseUpdate.Kind.RENEWED));
+                put(leaseId, started(lease.ttlMillis(), lease.owner()), LeaseUpdate.Kind.RENEWED));
         return new CommandResult.LeasesRenewed(
                 leaseIds.stream()
                         .map(renewable::get)
@@ -184,8 +169,10 @@ public final class LeaseExecutor {
         batch.deleteLease(leaseId);
     }
 
-    private KeyExpiry.Deadline deadlineAfter(long ttlMillis) {
-        return KeyExpiry.Deadline.after(batch.variable(RegionVariable.REGION_TIME), ttlMillis);
+    /** Returns a lease whose TTL starts now. */
+    private LeaseRecord started(long ttlMillis, String owner) {
+        long nowMillis = batch.variable(RegionVariable.REGION_TIME);
+        return new LeaseRecord(ttlMillis, KeyExpiry.Deadline.after(nowMillis, ttlMillis), 0, owner);
     }
 
     private boolean isAboveVersionBase(long sequence) {

@@ -143,10 +143,10 @@ final class RaftMessageStream {
                 stream.awaitsResponse = true;
                 stream.awaitsSinceNanos = System.nanoTime();
             }
-            mustFlush = stream.sender().enqueue(frame.setCall(id).build());
+            mustFlush = stream.sender.enqueue(frame.setCall(id).build());
         }
         if (mustFlush) {
-            stream.sender().flush();
+            stream.sender.flush();
         }
         if (stream.failure != null) {
             fail(id, stream.failure); // the stream failed before this call was registered
@@ -230,7 +230,7 @@ final class RaftMessageStream {
     synchronized void close() {
         cancelDraining(unused -> true);
         if (current != null) {
-            current.sender().end();
+            current.sender.end();
             current.close();
             current = null;
         }
@@ -238,9 +238,7 @@ final class RaftMessageStream {
 
     private synchronized Stream stream() {
         if (current == null || current.failure != null) {
-            Stream next = new Stream();
-            next.open(opener.apply(next));
-            current = next; // publish the stream only after it is open
+            current = new Stream();
         }
         return current;
     }
@@ -288,8 +286,8 @@ final class RaftMessageStream {
 
     /** One gRPC stream, from opening to termination. */
     private final class Stream implements StreamObserver<Frames> {
-        private volatile @Nullable FrameSender sender;
-        private volatile @Nullable StreamObserver<Frames> requests;
+        private final StreamObserver<Frames> requests;
+        private final FrameSender sender;
         private volatile @Nullable Throwable failure;
         private final long openedNanos = System.nanoTime();
         private volatile long lastReceivedNanos = openedNanos;
@@ -300,33 +298,23 @@ final class RaftMessageStream {
         private volatile long lastProgressNanos = lastReceivedNanos;
         private volatile long receivedCall;
 
-        void open(StreamObserver<Frames> opened) {
-            requests = opened;
-            sender = new FrameSender(opened);
-        }
-
-        FrameSender sender() {
-            FrameSender opened = sender;
-            if (opened == null) {
-                throw new IllegalStateException("the stream is not open yet");
-            }
-            return opened;
+        /** The callbacks, which may run before this returns, use neither of these fields. */
+        Stream() {
+            requests = opener.apply(this);
+            sender = new FrameSender(requests);
         }
 
         void close() {
-            StreamObserver<Frames> opened = requests;
-            if (opened != null) {
-                try {
-                    opened.onCompleted();
-                } catch (IllegalStateException e) {
-                    // The stream has already terminated.
-                }
+            try {
+                requests.onCompleted();
+            } catch (IllegalStateException e) {
+                // The stream has already terminated.
             }
             terminate(new RemotingException(name + ": the stream was closed"));
         }
 
         void cancel() {
-            sender().end();
+            sender.end();
             terminate(new InvokeTimeoutException(name + ": the stream has stalled"));
             if (requests instanceof ClientCallStreamObserver<Frames> call) {
                 call.cancel("the stream has stalled", null);

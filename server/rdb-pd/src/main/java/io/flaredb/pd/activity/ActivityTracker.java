@@ -151,7 +151,7 @@ public final class ActivityTracker {
             sample.setWriteLatency(percentiles(writes));
         }
         List<RangeTraffic> ranges = new ArrayList<>();
-        for (RegionRoute route : state.regions().values()) {
+        for (RegionRoute route : state.regions()) {
             ratesOf(route.getRegion())
                     .ifPresent(rates -> ranges.add(range(route.getRegion(), rates)));
         }

@@ -94,7 +94,7 @@ final class ClusterMetrics {
     private static double countRegions(
             ClusterState state, RegionStatsCache regions, RegionHealth health) {
         int count = 0;
-        for (RegionRoute stored : state.regions().values()) {
+        for (RegionRoute stored : state.regions()) {
             RegionRoute.Builder route = stored.toBuilder();
             regions.addTo(route, state.config().getReplicas());
             if (route.getHealth() == health) {

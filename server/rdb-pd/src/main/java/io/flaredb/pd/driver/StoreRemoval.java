@@ -51,7 +51,7 @@ final class StoreRemoval {
         }
         // A leaderless region may have added this store as a voter without having reported it. If
         // all stores of the region are down, keeping this store cannot help it.
-        for (RegionRoute route : state.regions().values()) {
+        for (RegionRoute route : state.regions()) {
             Region region = route.getRegion();
             if (!hasLeader.test(region.getId())
                     && region.getPeersList().stream().anyMatch(p -> isUp.test(p.getStoreId()))) {

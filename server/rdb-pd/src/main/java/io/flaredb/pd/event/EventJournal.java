@@ -137,7 +137,7 @@ public final class EventJournal {
         addMissing(state.members(), observed.members(), " has been added");
         addMissing(observed.members(), state.members(), " has been removed");
         if (state.regions() != observed.regions()) { // every change creates a new table
-            state.regions().values().forEach(this::observeLeader);
+            state.regions().forEach(this::observeLeader);
         }
         observed = state;
         for (EventCoalescer topic :

@@ -28,34 +28,14 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /** Combines the metadata and the heartbeats into the input of the schedulers. Thread-safe. */
-final class ClusterObserver {
-    private final StoreMonitor storeMonitor;
-    private final RegionStatsCache regionStats;
-    private final StoreStability stability;
-    private final MergeTimer mergeTimer;
-    private final Supplier<RegionSettings> regionSettings;
-    private final LongSupplier nanoClock;
-    private final long termStartNanos;
-
-    ClusterObserver(
-            StoreMonitor storeMonitor,
-            RegionStatsCache regionStats,
-            StoreStability stability,
-            MergeTimer mergeTimer,
-            Supplier<RegionSettings> regionSettings,
-            LongSupplier nanoClock) {
-        this.mergeTimer = mergeTimer;
-        this.regionSettings = regionSettings;
-        this.storeMonitor = storeMonitor;
-        this.regionStats = regionStats;
-        this.stability = stability;
-        this.nanoClock = nanoClock;
-        this.termStartNanos = nanoClock.getAsLong();
-    }
-
-    RegionSettings regionSettings() {
-        return regionSettings.get();
-    }
+record ClusterObserver(
+        StoreMonitor storeMonitor,
+        RegionStatsCache regionStats,
+        StoreStability stability,
+        MergeTimer mergeTimer,
+        Supplier<RegionSettings> regionSettings,
+        LongSupplier nanoClock,
+        long termStartNanos) {
 
     /** Returns whether the term is so new that healthy stores may not have reported yet. */
     boolean isWarmingUp() {
@@ -79,7 +59,7 @@ final class ClusterObserver {
                         .flatMap(name -> SchedulerKind.ofLabel(name).stream())
                         .collect(Collectors.toSet()),
                 StepLimits.DEFAULT,
-                regionSettings().getMaxSizeBytes());
+                regionSettings.get().getMaxSizeBytes());
     }
 
     /** Returns the stores that {@linkplain #mayBeUp may be up}, as if they were. */
@@ -136,11 +116,11 @@ final class ClusterObserver {
     }
 
     private List<RegionView> regions(ClusterState state) {
-        Duration mergeDelay = Duration.ofMillis(regionSettings().getMergeDelayMs());
+        Duration mergeDelay = Duration.ofMillis(regionSettings.get().getMergeDelayMs());
         List<RegionView> regions = new ArrayList<>(state.regions().size());
         Set<Long> disputed = disputedRegionIds(state);
         boolean leftMayMerge = false;
-        for (RegionRoute route : state.regions().values()) {
+        for (RegionRoute route : state.regions()) {
             boolean mayMerge = mergeTimer.mayMerge(route.getRegion().getId(), mergeDelay);
             regions.add(
                     region(
@@ -170,14 +150,10 @@ final class ClusterObserver {
                 continue;
             }
             boolean mayOmitSome = reported.size() == HeartbeatLimits.MAX_INCONSISTENCIES;
-            for (RegionRoute route : state.regions().values()) {
-                Region region = route.getRegion();
-                if ((mayOmitSome || reported.contains(region.getId()))
-                        && region.getPeersList().stream()
-                                .anyMatch(peer -> peer.getStoreId() == store.id())) {
-                    disputed.add(region.getId());
-                }
-            }
+            state.regionsOn(store.id())
+                    .map(Region::getId)
+                    .filter(id -> mayOmitSome || reported.contains(id))
+                    .forEach(disputed::add);
         }
         return disputed;
     }

@@ -40,7 +40,7 @@ public record SchedulingAdmin(
     public GetConfigResponse config() {
         return GetConfigResponse.newBuilder()
                 .setConfig(metadata.current().config())
-                .setRegionSettings(coordinator.observer().regionSettings())
+                .setRegionSettings(coordinator.observer().regionSettings().get())
                 .setClusterVersion(metadata.current().clusterVersion())
                 .setMaxStoreDownTimeMs(maxStoreDownTime.toMillis())
                 .build();

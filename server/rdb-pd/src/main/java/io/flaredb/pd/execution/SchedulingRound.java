@@ -83,7 +83,7 @@ final class SchedulingRound {
         ClusterConfig config = state.config();
         return config.getRemovingSurplus()
                 && state.steps().isEmpty()
-                && state.regions().values().stream()
+                && state.regions().stream()
                         .allMatch(
                                 route -> route.getRegion().getPeersCount() <= config.getReplicas());
     }

@@ -88,7 +88,13 @@ public final class StepCoordinator {
         this.mergeTimer = new MergeTimer(clock::nanoTime);
         this.observer =
                 new ClusterObserver(
-                        stores, regions, stability, mergeTimer, regionSettings, clock::nanoTime);
+                        stores,
+                        regions,
+                        stability,
+                        mergeTimer,
+                        regionSettings,
+                        clock::nanoTime,
+                        lastRoundNanos);
         for (SchedulerKind kind :
                 SchedulerKind.values()) { // rate() misses the first increment of a new series
             endedSteps(kind.label(), FINISHED);

@@ -95,7 +95,7 @@ public record ClusterState(
 
     /** Returns the regions that have a peer on the store, in key order. */
     public Stream<Region> regionsOn(long storeId) {
-        return regions.values().stream()
+        return regions.stream()
                 .map(RegionRoute::getRegion)
                 .filter(region ->
                         region.getPeersList().stream()

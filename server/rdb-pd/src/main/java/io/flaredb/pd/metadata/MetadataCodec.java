@@ -368,7 +368,7 @@ public final class MetadataCodec {
 
         /** Returns the median replica count, or 0 if there are no regions. */
         private int usualReplicaCount() {
-            return regions.values().stream()
+            return regions.stream()
                     .mapToInt(route -> route.getRegion().getPeersCount())
                     .sorted()
                     .skip(regions.size() / 2)

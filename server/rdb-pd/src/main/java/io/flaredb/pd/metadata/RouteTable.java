@@ -1,21 +1,20 @@
 package io.flaredb.pd.metadata;
 
+import com.google.common.collect.Iterators;
 import com.google.common.collect.Streams;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.pd.RegionRoute;
-import java.util.AbstractMap;
-import java.util.AbstractSet;
+import java.util.AbstractCollection;
 import java.util.Iterator;
 import java.util.Map;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An immutable map from start keys to routes, in key order, with an index by region ID. A change
- * takes logarithmic time.
+ * The routes in key order, indexed by start key and by region ID. It is immutable. A change takes
+ * logarithmic time.
  */
-public final class RouteTable extends AbstractMap<Bytes, RegionRoute> {
+public final class RouteTable extends AbstractCollection<RegionRoute> {
     static final RouteTable EMPTY =
             new RouteTable(new PersistentTree<>(), new PersistentTree<>(), 0);
 
@@ -76,22 +75,12 @@ public final class RouteTable extends AbstractMap<Bytes, RegionRoute> {
     }
 
     @Override
-    public @Nullable RegionRoute get(Object key) {
-        return key instanceof Bytes start ? byStart.get(start) : null;
+    public Iterator<RegionRoute> iterator() {
+        return Iterators.transform(byStart.entriesFrom(Bytes.EMPTY), Map.Entry::getValue);
     }
 
     @Override
-    public Set<Map.Entry<Bytes, RegionRoute>> entrySet() {
-        return new AbstractSet<>() {
-            @Override
-            public Iterator<Map.Entry<Bytes, RegionRoute>> iterator() {
-                return byStart.entriesFrom(Bytes.EMPTY);
-            }
-
-            @Override
-            public int size() {
-                return size;
-            }
-        };
+    public int size() {
+        return size;
     }
 }

@@ -19,13 +19,9 @@ import org.jspecify.annotations.Nullable;
  * <p>The regions with the fewest responsive replicas come first. A lost replica stays in the region
  * until another one replaces it, because its store may still return.
  */
-final class RepairScheduler {
-    private final SchedulePlan plan;
-    private final int replicas;
-
+record RepairScheduler(SchedulePlan plan, int replicas) {
     RepairScheduler(SchedulePlan plan) {
-        this.plan = plan;
-        this.replicas = plan.cluster.replicas();
+        this(plan, plan.cluster.replicas());
     }
 
     void run() {

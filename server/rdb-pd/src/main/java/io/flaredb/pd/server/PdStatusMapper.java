@@ -21,24 +21,22 @@ final class PdStatusMapper {
                     of(wrapper.getCause());
             case PlacementDriverException.NotLeader follower ->
                     PdRedirect.to(follower.leaderAddress(), String.valueOf(e.getMessage()));
-            default -> status(e).asRuntimeException();
+            case PlacementDriverException rejected -> describe(statusOf(rejected), e);
+            case TimestampsUnavailableException unavailable -> describe(Status.UNAVAILABLE, e);
+            case IllegalArgumentException invalid -> describe(Status.INVALID_ARGUMENT, e);
+            case StatusRuntimeException mapped -> mapped.getStatus().asRuntimeException();
+            default -> {
+                LOG.error("request failed with an unexpected exception", e);
+                yield Status.INTERNAL
+                        .withDescription(e.toString())
+                        .withCause(e)
+                        .asRuntimeException();
+            }
         };
     }
 
-    private static Status status(Throwable e) {
-        return switch (e) {
-            case PlacementDriverException rejected ->
-                    statusOf(rejected).withDescription(e.getMessage()).withCause(e);
-            case TimestampsUnavailableException unavailable ->
-                    Status.UNAVAILABLE.withDescription(unavailable.getMessage()).withCause(e);
-            case IllegalArgumentException invalid ->
-                    Status.INVALID_ARGUMENT.withDescription(invalid.getMessage()).withCause(e);
-            case StatusRuntimeException mapped -> mapped.getStatus();
-            default -> {
-                LOG.error("request failed with an unexpected exception", e);
-                yield Status.INTERNAL.withDescription(e.toString()).withCause(e);
-            }
-        };
+    private static StatusRuntimeException describe(Status status, Throwable cause) {
+        return status.withDescription(cause.getMessage()).withCause(cause).asRuntimeException();
     }
 
     private static Status statusOf(PlacementDriverException rejected) {

@@ -92,17 +92,11 @@ public final class PlacementDriverServer implements AutoCloseable {
     }
 
     /**
-     * Starts and serves an open node, which may be uninitialized. Closing the server closes the
-     * node. If this method throws, the caller must close the node.
-     *
-     * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
+     * Starts and serves an open node. It verifies a new advertised address before it creates a
+     * cluster or starts the member. Closing the server closes the node. If this method throws, the
+     * caller must close the node.
      */
-    public static PlacementDriverServer serve(HostAndPort address, PdNode node, PdOptions options) {
-        return serve(ServerAddress.of(address), node, List.of(), options, false);
-    }
-
-    /** Verifies a new advertised address before it creates a cluster or starts the member. */
-    private static PlacementDriverServer serve(
+    public static PlacementDriverServer serve(
             ServerAddress requested,
             PdNode node,
             List<HostAndPort> join,

@@ -76,7 +76,7 @@ final class RecoveryPlanner {
      */
     RecoverRegionsResponse.Builder plan() {
         RecoverRegionsResponse.Builder plan = RecoverRegionsResponse.newBuilder();
-        for (RegionRoute route : state.regions().values()) {
+        for (RegionRoute route : state.regions()) {
             Region region = route.getRegion();
             List<ReplicaState> replicas = replicasByRegion.getOrDefault(region.getId(), List.of());
             RegionRecovery pending = state.recovery().pending().get(region.getId());

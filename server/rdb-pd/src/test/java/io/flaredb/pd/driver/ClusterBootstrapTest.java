@@ -176,7 +176,7 @@ class ClusterBootstrapTest {
             first.decide(empty, store, layout);
         }
         ClusterState next = empty.after(first.decide(empty, 4, layout));
-        assertThat(next.regions().values())
+        assertThat(next.regions())
                 .extracting(route -> storesOf(route.getRegion()))
                 .containsExactly(List.of(1L, 2L, 3L));
     }

@@ -37,9 +37,7 @@ class RebuildPlanTest {
                 plan(Set.of(3L, 4L), report(1, THREE_STORES, ALL), report(2, THREE_STORES, newer));
 
         ClusterState state = state(plan);
-        assertThat(state.regions().values())
-                .extracting(RegionRoute::getRegion)
-                .containsExactly(newer);
+        assertThat(state.regions()).extracting(RegionRoute::getRegion).containsExactly(newer);
         assertThat(state.stores()).containsOnlyKeys(1L, 2L, 3L, 4L);
         assertThat(state.config().getPdMembers()).isEqualTo(5);
         assertThat(plan.summary().getRegionsWithoutMajority()).isZero();
@@ -150,7 +148,7 @@ class RebuildPlanTest {
     void keyRangesWithoutAReplicaBecomeUnavailableRegionsWithNewIds() {
         RebuildPlan plan = plan(Set.of(2L, 3L), report(1, THREE_STORES, region(2, "g", "p", 1, 1)));
 
-        assertThat(state(plan).regions().keySet())
+        assertThat(state(plan).regions().stream().map(ClusterState::startOf))
                 .containsExactly(Bytes.EMPTY, Bytes.utf8("g"), Bytes.utf8("p"));
         assertThat(state(plan).regionsOn(2))
                 .extracting(Region::getId)
@@ -219,7 +217,7 @@ class RebuildPlanTest {
                         report(2, THREE_STORES, mergedAway),
                         report(3, THREE_STORES, target));
 
-        assertThat(state(plan).regions().values())
+        assertThat(state(plan).regions())
                 .extracting(RegionRoute::getRegion)
                 .containsExactly(ALL.toBuilder().setEndKey(target.getStartKey()).build(), target);
     }

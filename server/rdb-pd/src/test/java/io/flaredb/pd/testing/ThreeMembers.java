@@ -12,6 +12,7 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -129,7 +130,12 @@ public final class ThreeMembers implements AutoCloseable {
             }
         }
         PlacementDriverServer server =
-                PlacementDriverServer.serve(addresses.getOrDefault(id, ANY_PORT), node, settings);
+                PlacementDriverServer.serve(
+                        ServerAddress.of(addresses.getOrDefault(id, ANY_PORT)),
+                        node,
+                        List.of(),
+                        settings,
+                        false);
         addresses.put(id, server.address());
         ManagedChannel channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())

@@ -57,7 +57,7 @@ record Convergence(SimulatedCluster cluster) {
             pending.add("a replica is damaged");
         }
         // The routes never have a gap or an overlap.
-        for (RegionRoute route : cluster.pd.state().regions().values()) {
+        for (RegionRoute route : cluster.pd.state().regions()) {
             Region region = route.getRegion();
             List<RegionPeer> replicas = replicasOf(region.getId());
             if (replicas.size() != region.getPeersCount()

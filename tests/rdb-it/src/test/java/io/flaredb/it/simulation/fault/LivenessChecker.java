@@ -80,7 +80,7 @@ record LivenessChecker(SimulatedCluster cluster) {
         await(() -> {
             List<String> pending = new ArrayList<>();
             List<Long> led = cluster.leaders().stream().map(each -> each.id().value()).toList();
-            cluster.pd.state().regions().values().stream()
+            cluster.pd.state().regions().stream()
                     .map(route -> route.getRegion().getId())
                     .filter(id -> !led.contains(id))
                     .forEach(id -> pending.add("region " + id + " has no leader"));
