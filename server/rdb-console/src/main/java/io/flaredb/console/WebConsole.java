@@ -15,6 +15,7 @@ import io.flaredb.console.cluster.LocalNodeCache;
 import io.flaredb.console.cluster.NodeOverview;
 import io.flaredb.console.keys.ConsoleUser;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -35,6 +36,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -170,9 +172,9 @@ public final class WebConsole implements AutoCloseable {
         if (!permits.tryAcquire()) {
             return reject(429, "the console of this node has too many requests in progress; retry");
         }
-        return CompletableFuture.supplyAsync(
-                        () -> execute(current, operation, user, call), Thread::startVirtualThread)
-                .whenComplete((unused, unused2) -> permits.release());
+        Supplier<HttpReply> work = () -> execute(current, operation, user, call);
+        return Futures.always(
+                CompletableFuture.supplyAsync(work, Thread::startVirtualThread), permits::release);
     }
 
     private HttpReply execute(

@@ -28,21 +28,28 @@ public record InitialRegions(int replicas, List<Bytes> splitKeys) {
                             + "; it must be between 1 and "
                             + MAX_REPLICAS);
         }
+        checkSplitKeys("initial-regions", splitKeys);
+    }
+
+    /**
+     * Checks that split keys are valid keys in strictly ascending order.
+     *
+     * @param subject starts the message of the {@link IllegalArgumentException}
+     */
+    public static List<Bytes> checkSplitKeys(String subject, List<Bytes> splitKeys) {
         Bytes previous = Bytes.EMPTY;
         for (Bytes key : splitKeys) {
             @Nullable String problem = SizeLimits.keyProblem(key.size());
             if (problem != null) {
-                throw new IllegalArgumentException("initial-regions: " + problem);
+                throw new IllegalArgumentException(subject + ": " + problem);
             }
             if (key.compareTo(previous) <= 0) {
                 throw new IllegalArgumentException(
-                        "initial-regions has "
-                                + key
-                                + " after "
-                                + previous
-                                + "; split keys must be in strictly ascending order");
+                        "%s has %s after %s; split keys must be unique and in ascending order"
+                                .formatted(subject, key, previous));
             }
             previous = key;
         }
+        return splitKeys;
     }
 }

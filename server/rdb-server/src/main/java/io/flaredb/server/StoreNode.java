@@ -1,8 +1,5 @@
 package io.flaredb.server;
 
-import com.google.common.util.concurrent.Uninterruptibles;
-import com.google.protobuf.ByteString;
-import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
@@ -12,11 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.pd.BootstrapRequest;
-import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.Inconsistency;
-import io.flaredb.proto.pd.RegisterStoreRequest;
-import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
@@ -41,7 +34,6 @@ import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
-import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.readsnapshot.SnapshotCoordinator;
 import io.flaredb.server.readsnapshot.SnapshotParticipant;
@@ -59,7 +51,6 @@ import io.flaredb.server.traffic.RequestErrors;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -75,17 +66,12 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * A store without a network transport. It owns the data directory, the region peers and the {@link
@@ -96,47 +82,35 @@ import org.slf4j.LoggerFactory;
  * its peers. Until then it rejects requests with {@code RegionNotFound}. Thread-safe.
  */
 public final class StoreNode implements AutoCloseable {
-    private static final Logger log = LoggerFactory.getLogger(StoreNode.class);
+
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /** The time that shutdown allows for each of its phases: draining writes, reads and calls. */
-    static final Duration STOP_GRACE = Duration.ofSeconds(10);
-
-    private final Path dataDir;
-    private final TaskScheduler scheduler;
-    private final ControlLoop loop;
-    private final StorageEngine engine;
-    private final StoreOptions options;
+    // StoreJoiner, StoreRuntime and StoreShutdown use the package-private fields.
+    final Path dataDir;
+    final TaskScheduler scheduler;
+    final ControlLoop loop;
+    final StorageEngine engine;
+    final StoreOptions options;
     private final Consumer<Throwable> onFatal;
-    private final ReadPool readPool;
-    private final WriteThrottle writeThrottle;
-    private final WriteAdmission writeAdmission;
+    final ReadPool readPool;
+    final WriteThrottle writeThrottle;
+    final WriteAdmission writeAdmission;
     private final RegionRouter router;
-    private final LeaseMonitor leases;
-    private final TransactionCoordinator transactions;
-    private final SnapshotCoordinator snapshots;
-    private final SnapshotParticipant snapshotSteps;
-    private final TrafficMeter traffic;
+    final LeaseMonitor leases;
+    final TransactionCoordinator transactions;
+    final SnapshotCoordinator snapshots;
+    final SnapshotParticipant snapshotSteps;
+    final TrafficMeter traffic;
     private final KvHandler handler;
-    private final HistoryRetention historyRetention;
-    private final WatchHandler watches;
-    private final PolicyFile policy;
-    private final ClusterVersion clusterVersion = new ClusterVersion();
-    private final ServiceDirectory services;
+    final HistoryRetention historyRetention;
+    final WatchHandler watches;
+    final PolicyFile policy;
+    final ClusterVersion clusterVersion = new ClusterVersion();
+    final ServiceDirectory services;
 
-    /**
-     * Identifies this process to the placement driver, which rejects requests for this store from
-     * any other sender, including a process that uses a copy of the data directory.
-     */
-    private final long incarnation;
-
-    private volatile StoreIdentity identity;
-    private volatile @Nullable StoreIdentity
-            assignedIdentity; // null until the store has registered
-    private volatile @Nullable StoreRuntime runtime; // null until the store has joined a cluster
-    private volatile @Nullable ClusterClient cluster; // likewise
-    private volatile boolean failed;
-    private volatile boolean drained;
+    final StoreJoiner joiner;
+    private final StoreShutdown shutdown = new StoreShutdown(this);
+    volatile boolean failed;
 
     private StoreNode(
             Path dataDir,
@@ -146,13 +120,13 @@ public final class StoreNode implements AutoCloseable {
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.engine = engine;
-        this.identity = identity;
+
         this.options = options;
         this.onFatal = onFatal;
         this.scheduler = options.environment().scheduler();
         this.loop = new ControlLoop(scheduler, "control", this::fail);
         this.services = new ServiceDirectory(scheduler, this::triggerHeartbeat);
-        this.incarnation = scheduler.random().nextLong(1, Long.MAX_VALUE);
+        this.joiner = new StoreJoiner(this, engine, options, identity);
         ClusterVersion.registerGauge(
                 options.environment().meterRegistry(), "store", clusterVersion::get);
         this.policy =
@@ -289,156 +263,32 @@ public final class StoreNode implements AutoCloseable {
     /** Like {@link #join(PdClient, ClusterClient, String)}, with another transport. */
     public synchronized int join(
             PdClient pd, ClusterClient client, String address, StoreTransport.Factory transport) {
-        // A disk may have been mounted over the directory since the last attempt.
-        engine.checkDirectoryNotReplaced();
-        StoreIdentity stored = identity;
-        RegisterStoreResponse registered = pd.register(registration(address).build());
-        StoreIdentity joined =
-                new StoreIdentity(
-                        ProcessRole.STORE,
-                        stored.uuid(),
-                        registered.getClusterId(),
-                        registered.getStoreId());
-        assignedIdentity = joined;
-        int version = registered.getClusterVersion(); // 0: a rebuilt PD has not determined it yet
-        if (version != 0 && version < ClusterVersion.LATEST) {
-            throw PdException.rejected(
-                    "the cluster version is %d, but this build supports only version %d; run the same build as the other nodes"
-                            .formatted(version, ClusterVersion.LATEST));
-        }
-        clusterVersion.raiseTo(version);
-        if (!joined.equals(stored)) {
-            if (stored.storeId() != 0) { // under another ID, the store would delete its replicas
-                throw PdException.rejected(
-                        "the placement driver registered store %s of cluster %s as store %s of cluster %s; check that it is this cluster's placement driver"
-                                .formatted(
-                                        Long.toUnsignedString(stored.storeId()),
-                                        Long.toUnsignedString(stored.clusterId()),
-                                        Long.toUnsignedString(joined.storeId()),
-                                        Long.toUnsignedString(joined.clusterId())));
-            }
-            BootstrapResponse bootstrap = pd.bootstrap(bootstrapRequest(joined));
-            if (!bootstrap.getBootstrapped()) {
-                return Math.max(1, bootstrap.getMissingStores());
-            }
-            for (Region region : bootstrap.getRegionsList()) {
-                // After a split, a replica must start from a snapshot; see ReplicaReconciler.
-                if (region.getEpoch().getVersion() <= 1) {
-                    engine.putRegion(new RegionId(region.getId()), region.toByteArray());
-                }
-            }
-            // A node has no replica count of its own to compare with.
-            if (bootstrap.getRegionsCount() == 0 && !options.pdCandidate()) {
-                warnIfUnderReplicated(pd, joined);
-            }
-            engine.writeIdentity(joined); // last, so that an interrupted join is retried
-            identity = joined;
-        }
-        policy.update(joined.clusterId(), registered.getPolicy());
-        services.load(joined.storeId(), () -> pd.stores(joined.clusterId()));
-        client.bindTo(joined.clusterId());
-        cluster = client;
-        runtime =
-                StoreRuntime.of(
-                        loop,
-                        transport,
-                        dataDir,
-                        address,
-                        engine,
-                        joined,
-                        incarnation,
-                        clusterVersion,
-                        policy,
-                        historyRetention,
-                        leases,
-                        transactions.lockWaits(),
-                        traffic,
-                        services,
-                        pd,
-                        options,
-                        this::fail);
-        return 0;
+        return joiner.join(pd, client, address, transport);
     }
 
     /** Tells the placement driver, with the next heartbeats, whether replicas are catching up. */
     void setCatchingUp(boolean value) {
-        StoreRuntime current = runtime;
+        StoreRuntime current = joiner.runtime();
         if (current != null) {
-            current.heartbeatTask().setCatchingUp(value);
+            current.heartbeatTask.setCatchingUp(value);
         }
     }
 
-    /**
-     * Checks that the placement driver would accept this store at an address, without registering
-     * it.
-     *
-     * @return the address at which the store is registered now, or an empty string
-     * @throws PdException if it would not, or if it does not respond
-     */
-    public String checkRegistration(PdClient pd, String address) {
-        return pd.register(registration(address).setDryRun(true).build()).getRegisteredAddress();
-    }
-
-    RegisterStoreRequest.Builder registration(String address) {
-        StoreIdentity stored = identity;
-        return RegisterStoreRequest.newBuilder()
-                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
-                .setClusterId(stored.clusterId())
-                .setStoreId(stored.storeId())
-                .setAddress(address)
-                .setLogPosition(engine.replicas().durableLogPosition())
-                .setAllowDataLoss(options.allowDataLoss())
-                .putAllLabels(options.labels())
-                .setPdCandidate(options.pdCandidate())
-                .setVersion(ClusterVersion.LOCAL)
-                .setNoReplace(!options.allowReplacement())
-                .setIncarnation(incarnation);
-    }
-
-    /** Warns if the first store bootstrapped the cluster with a lower replica count. */
-    private void warnIfUnderReplicated(PdClient pd, StoreIdentity joined) {
-        int requested = options.initialRegions().replicas();
-        int actual =
-                pd.region(joined.clusterId(), Bytes.EMPTY)
-                        .map(Region::getPeersCount)
-                        .orElse(requested);
-        if (actual < requested) {
-            log.warn(
-                    "the cluster was bootstrapped with {} replicas per region instead"
-                            + " of {}; raise the number with config set replicas",
-                    actual,
-                    requested);
-        }
-    }
-
-    private void fail(Throwable reason) {
+    void fail(Throwable reason) {
         failed = true;
         onFatal.accept(reason);
     }
 
-    private BootstrapRequest bootstrapRequest(StoreIdentity joined) {
-        BootstrapRequest.Builder request =
-                BootstrapRequest.newBuilder()
-                        .setClusterId(joined.clusterId())
-                        .setStoreId(joined.storeId())
-                        .setIncarnation(incarnation)
-                        .setReplicas(options.initialRegions().replicas());
-        for (Bytes key : options.initialRegions().splitKeys()) {
-            request.addSplitKeys(UnsafeByteOperations.unsafeWrap(key.unsafeArray()));
-        }
-        return request.build();
-    }
-
     /** Returns the Raft transport service, which must be served before {@link #start}. */
     public BindableService replication() {
-        return requireRuntime().host().service();
+        return requireRuntime().host.service();
     }
 
     /** Starts the replicas and the heartbeats. */
     public synchronized void start() {
         banDetector().checkBeforeStart(storedRegions());
         requireRuntime()
-                .start(services.inconsistencies().getOrDefault(identity.storeId(), List.of()));
+                .start(services.inconsistencies().getOrDefault(identity().storeId(), List.of()));
         transactions.start();
         snapshotSteps.start();
     }
@@ -459,7 +309,7 @@ public final class StoreNode implements AutoCloseable {
         probes.add(StallProbe.ofEventLoop("the control loop", loop, loop::handledEvents));
         probes.add(StallProbe.ofReadPool(readPool::backlogPosition));
         probes.add(StallProbe.ofGarbageCollector(scheduler::nanoTime));
-        requireRuntime().stallDetector().start(probes);
+        requireRuntime().stallDetector.start(probes);
     }
 
     /**
@@ -485,19 +335,18 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the store's identity. The cluster ID and store ID are 0 until it has joined. */
     public StoreIdentity identity() {
-        return identity;
+        return joiner.identity();
     }
 
     /** Like {@link #identity}, but also has the IDs while the store waits for bootstrap. */
     public StoreIdentity assignedIdentity() {
-        StoreIdentity assigned = assignedIdentity;
-        return assigned == null ? identity : assigned;
+        return joiner.assignedIdentity();
     }
 
     /** Returns the replicas on this store. Empty until the store has started. */
     public Collection<RegionPeer> regions() {
-        StoreRuntime current = runtime;
-        return current == null ? List.of() : current.regions().all();
+        StoreRuntime current = joiner.runtime();
+        return current == null ? List.of() : current.regions.all();
     }
 
     /**
@@ -526,13 +375,13 @@ public final class StoreNode implements AutoCloseable {
                         RegionDescriptors.withBounds(
                                 RegionDescriptors.parse(stored.getKey(), stored.getValue()),
                                 engine.applyState(stored.getKey()).bounds()))
-                .filter(region -> RegionDescriptors.peerOn(region, identity.storeId()) != null)
+                .filter(region -> RegionDescriptors.peerOn(region, identity().storeId()) != null)
                 .toList();
     }
 
     /** Returns the state that the store knows without the placement driver. */
     LocalStore localStatus() {
-        boolean started = runtime != null;
+        boolean started = joiner.runtime() != null;
         List<RegionPeer> running = List.copyOf(regions());
         List<LocalReplica> replicas =
                 started
@@ -573,43 +422,43 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the coordinator of configuration changes and leadership transfers. */
     public ConfChangeCoordinator confChanges() {
-        return requireRuntime().confChanges();
+        return requireRuntime().confChanges;
     }
 
     /** Returns the coordinator of splits and merges. */
     public RangeChangeCoordinator rangeChanges() {
-        return requireRuntime().rangeChanges();
+        return requireRuntime().rangeChanges;
     }
 
     /** Returns the verifier that confirms membership changes with a region's other replicas. */
     public MembershipVerifier membershipVerifier() {
-        return requireRuntime().verifier();
+        return requireRuntime().verifier;
     }
 
     /** Returns the unresolved findings of this store's consistency checks. */
     public List<Inconsistency> inconsistencies() {
-        StoreRuntime current = runtime;
-        return current == null ? List.of() : current.consistency().findings();
+        StoreRuntime current = joiner.runtime();
+        return current == null ? List.of() : current.consistency.findings();
     }
 
     /** Returns the component that reclaims the disk space of deleted data. */
     public StoreCompactor compactor() {
-        return requireRuntime().compactor();
+        return requireRuntime().compactor;
     }
 
     /** Returns the component that expires keys and leases. */
     public ExpiryScheduler expiry() {
-        return requireRuntime().expiry();
+        return requireRuntime().expiry;
     }
 
     /** Returns the component that executes unsafe recoveries. */
     public RegionRecoverer recoverer() {
-        return requireRuntime().recoverer();
+        return requireRuntime().recoverer;
     }
 
     /** Returns the component that knows which stores an unsafe recovery has banned. */
     public BanDetector banDetector() {
-        return requireRuntime().banDetector();
+        return requireRuntime().banDetector;
     }
 
     /** Returns the gate that decides which log commands, formats and RPCs this store may use. */
@@ -628,9 +477,9 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private void triggerHeartbeat() {
-        StoreRuntime current = runtime;
+        StoreRuntime current = joiner.runtime();
         if (current != null) {
-            current.heartbeats().trigger();
+            current.heartbeats.trigger();
         }
     }
 
@@ -641,7 +490,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the client for requests to any region, and for timestamps. */
     public ClusterClient cluster() {
-        return Objects.requireNonNull(cluster, "the store has not joined a cluster yet");
+        return Objects.requireNonNull(joiner.cluster(), "the store has not joined a cluster yet");
     }
 
     /**
@@ -706,91 +555,34 @@ public final class StoreNode implements AutoCloseable {
      * @throws RegionException RegionNotFound
      */
     public RegionPeer regionOf(Bytes key) {
-        return requireRuntime().regions().ofKey(key);
+        return requireRuntime().regions.ofKey(key);
     }
 
     private @Nullable PeerRegistry peersIfJoined() {
-        StoreRuntime current = runtime;
-        return current == null ? null : current.regions();
+        StoreRuntime current = joiner.runtime();
+        return current == null ? null : current.regions;
     }
 
     StoreRuntime requireRuntime() {
-        StoreRuntime current = runtime;
+        StoreRuntime current = joiner.runtime();
         if (current == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");
         }
         return current;
     }
 
-    /**
-     * Prepares for shutdown. While it still serves, the store aborts the additions of replicas,
-     * which would prevent the transfers, and finishes the snapshots that it is opening. Then new
-     * writes are rejected with {@code ServerIsBusy} until leadership has moved, and then with
-     * {@code NotLeader}. The method waits up to one election timeout for the leadership transfers,
-     * and up to 10 s for in-flight writes. A store that has failed skips all waits. Idempotent.
-     */
+    /** Prepares for shutdown while the store still serves; see {@link StoreShutdown#drain}. */
     public void drain() {
-        StoreRuntime current = runtime;
-        if (current == null || failed || drained) {
-            writeAdmission.close();
-            return;
-        }
-        drained = true;
-        Duration timeout = options.electionTimeout().multipliedBy(3);
-        await("aborting new replicas", current.abortAdditions(), timeout);
-        await("opening read snapshots", snapshots.drain(), timeout);
-        writeAdmission.close();
-        awaitBriefly("logging the region time", current.expiry().tickAll());
-        awaitBriefly("leadership transfer", current.transferAllLeadership());
-        long deadlineNanos = scheduler.nanoTime() + STOP_GRACE.toNanos();
-        while (!writeAdmission.isIdle()) {
-            if (scheduler.nanoTime() - deadlineNanos >= 0) {
-                log.warn("writes are still in flight after {}; continuing shutdown", STOP_GRACE);
-                return;
-            }
-            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
-        }
-    }
-
-    private void awaitBriefly(String step, Future<?> done) {
-        await(step, done, options.electionTimeout());
-    }
-
-    private static void await(String step, Future<?> done, Duration timeout) {
-        try {
-            Uninterruptibles.getUninterruptibly(done, timeout);
-        } catch (ExecutionException | TimeoutException e) {
-            log.info("{} did not complete for all regions: {}", step, e.toString());
-        }
+        shutdown.drain();
     }
 
     /**
      * Transfers leadership, waits for accepted writes and reads, stops the peers and closes the
-     * data directory. Reads that have not started after {@link #STOP_GRACE} are dropped without a
-     * response.
+     * data directory. Reads that have not started after {@link StoreShutdown#STOP_GRACE} are
+     * dropped without a response.
      */
     @Override
     public synchronized void close() {
-        StoreRuntime current = runtime;
-        if (current != null) {
-            current.heartbeats().close();
-            drain();
-            current.stallDetector().close();
-        }
-        snapshots.close();
-        loop.close();
-        writeThrottle.close();
-        leases.close();
-        transactions.close();
-        readPool.drain(STOP_GRACE);
-        if (current != null) {
-            current.close();
-        }
-        snapshotSteps.close();
-        watches.close();
-        historyRetention.close();
-        policy.close();
-        engine.close();
-        readPool.close();
+        shutdown.close();
     }
 }

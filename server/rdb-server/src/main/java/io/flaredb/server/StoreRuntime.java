@@ -1,17 +1,18 @@
 package io.flaredb.server;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.session.SessionCache;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.DescriptorSync;
@@ -20,7 +21,6 @@ import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.change.ReplicaFlusher;
 import io.flaredb.server.change.ReplicaReconciler;
 import io.flaredb.server.change.StoreAdminClient;
-import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.consistency.ConsistencyChecker;
 import io.flaredb.server.control.ChangeRejectedException;
@@ -31,12 +31,9 @@ import io.flaredb.server.expiry.KeyDeadlineSource;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
-import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseDeadlineSource;
-import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
-import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -44,12 +41,10 @@ import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.server.stall.StallDetector;
-import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.micrometer.core.instrument.Counter;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -58,74 +53,57 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /** The components that a store creates after it has joined a cluster. */
-record StoreRuntime(
-        RaftHost host,
-        PeerRegistry regions,
-        ReplicaLifecycle lifecycle,
-        ChangeContext changes,
-        ConfChangeCoordinator confChanges,
-        RangeChangeCoordinator rangeChanges,
-        MembershipVerifier verifier,
-        HeartbeatScheduler heartbeats,
-        HeartbeatTask heartbeatTask,
-        StoreCompactor compactor,
-        StallDetector stallDetector,
-        RegionRecoverer recoverer,
-        BanDetector banDetector,
-        ConsistencyChecker consistency,
-        ExpiryScheduler expiry) {
+final class StoreRuntime {
+    final RaftHost host;
+    final PeerRegistry regions;
+    final ReplicaLifecycle lifecycle;
+    final ChangeContext changes;
+    final ConfChangeCoordinator confChanges;
+    final RangeChangeCoordinator rangeChanges;
+    final MembershipVerifier verifier;
+    final HeartbeatScheduler heartbeats;
+    final HeartbeatTask heartbeatTask;
+    final StoreCompactor compactor;
+    final StallDetector stallDetector;
+    final RegionRecoverer recoverer;
+    final BanDetector banDetector;
+    final ConsistencyChecker consistency;
+    final ExpiryScheduler expiry;
 
     /**
      * Creates the components without starting them.
      *
      * @param address the store's advertised address
-     * @param incarnation the value with which this process registered
      */
-    static StoreRuntime of(
-            ControlLoop loop,
-            StoreTransport.Factory transports,
-            Path dataDir,
-            String address,
-            StorageEngine engine,
-            StoreIdentity self,
-            long incarnation,
-            ClusterVersion clusterVersion,
-            PolicyFile policy,
-            HistoryRetention historyRetention,
-            LeaseMonitor leases,
-            LockWaitQueue lockWaits,
-            TrafficMeter traffic,
-            ServiceDirectory services,
-            PdClient pd,
-            StoreOptions options,
-            Consumer<Throwable> onFatal) {
+    StoreRuntime(StoreNode node, PdClient pd, String address, StoreTransport.Factory transports) {
+        ControlLoop loop = node.loop;
+        StorageEngine engine = node.engine;
+        StoreIdentity self = node.identity();
+        StoreOptions options = node.options;
+        ServerEnvironment environment = options.environment();
+        Consumer<Throwable> onFatal = node::fail;
         StoreAddressCache addresses = new StoreAddressCache();
         addresses.update(pd.stores(self.clusterId()));
         StoreTransport transport = transports.open(self, addresses);
-        RaftHost host = transport.raft();
-        HeartbeatScheduler heartbeats =
-                new HeartbeatScheduler(
-                        options.environment().scheduler(), options.heartbeatInterval());
+        host = transport.raft();
+        heartbeats = new HeartbeatScheduler(environment.scheduler(), options.heartbeatInterval());
         StoreAdminClient storeAdmin = transport.admin();
-        ChangeContext changes = new ChangeContext(loop, storeAdmin, options.electionTimeout());
-        ConfChangeCoordinator confChanges =
-                new ConfChangeCoordinator(changes, () -> pd.allocatePeerId(self.clusterId()));
-        PeerRegistry regions =
+        changes = new ChangeContext(loop, storeAdmin, options.electionTimeout());
+        confChanges = new ConfChangeCoordinator(changes, () -> pd.allocatePeerId(self.clusterId()));
+        regions =
                 new PeerRegistry(
                         loop,
                         engine,
                         self.storeId(),
                         host,
-                        historyRetention,
-                        newSessionCache(options.environment().newMetricGroup()),
-                        options.environment().clock(),
-                        leases::onRegionChanged,
+                        node.historyRetention,
+                        newSessionCache(environment.newMetricGroup()),
+                        environment.clock(),
+                        node.leases::onRegionChanged,
                         onFatal);
-        ReplicaLifecycle lifecycle =
-                new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);
-        MembershipVerifier verifier =
-                new MembershipVerifier(changes, self.storeId(), regions, lifecycle);
-        RangeChangeCoordinator rangeChanges =
+        lifecycle = new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);
+        verifier = new MembershipVerifier(changes, self.storeId(), regions, lifecycle);
+        rangeChanges =
                 new RangeChangeCoordinator(
                         changes,
                         (parent, key) -> allocateChild(pd, self, parent, key),
@@ -137,16 +115,16 @@ record StoreRuntime(
                                 storeAdmin,
                                 key -> findRoute(pd, self, key)));
         ControlLoop watchdog = new ControlLoop(loop.scheduler(), "stall-detector", onFatal);
-        StallDetector stallDetector =
+        stallDetector =
                 new StallDetector(
                         new ChangeContext(watchdog, storeAdmin, options.electionTimeout()),
                         engine,
                         regions::all);
-        RegionRecoverer recoverer =
-                new RegionRecoverer(engine, regions, lifecycle, options.environment());
-        BanDetector banDetector =
-                new BanDetector(dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
-        ConsistencyChecker consistency =
+        recoverer = new RegionRecoverer(engine, regions, lifecycle, environment);
+        banDetector =
+                new BanDetector(
+                        node.dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
+        consistency =
                 new ConsistencyChecker(
                         loop,
                         engine,
@@ -154,19 +132,19 @@ record StoreRuntime(
                         lifecycle,
                         storeAdmin,
                         options.consistencyCheckPeriod(),
-                        options.environment().newMetricGroup(),
+                        environment.newMetricGroup(),
                         heartbeats::trigger);
-        HeartbeatTask heartbeatTask =
+        heartbeatTask =
                 new HeartbeatTask(
                         self,
-                        incarnation,
-                        clusterVersion,
+                        node.joiner.incarnation,
+                        node.clusterVersion,
                         address,
                         engine,
-                        policy,
+                        node.policy,
                         pd,
                         addresses,
-                        services,
+                        node.services,
                         regions,
                         confChanges,
                         rangeChanges,
@@ -176,22 +154,13 @@ record StoreRuntime(
                         recoverer,
                         banDetector,
                         consistency::findings,
-                        traffic,
+                        node.traffic,
                         options.sessionTtl(),
-                        options.environment(),
+                        environment,
                         onFatal);
-        return new StoreRuntime(
-                host,
-                regions,
-                lifecycle,
-                changes,
-                confChanges,
-                rangeChanges,
-                verifier,
-                heartbeats,
-                heartbeatTask,
+        compactor =
                 new StoreCompactor(
-                        options.environment().scheduler(),
+                        environment.scheduler(),
                         engine,
                         host,
                         () ->
@@ -199,18 +168,15 @@ record StoreRuntime(
                                         .anyMatch(
                                                 region -> !region.unresponsivePeerIds().isEmpty()),
                         options.heartbeatInterval().dividedBy(2),
-                        options.environment().meterRegistry()),
-                stallDetector,
-                recoverer,
-                banDetector,
-                consistency,
+                        environment.meterRegistry());
+        expiry =
                 new ExpiryScheduler(
-                        options.environment().scheduler(),
+                        environment.scheduler(),
                         engine,
                         regions,
-                        deadlineSources(engine, lockWaits),
-                        options.environment().newMetricGroup(),
-                        onFatal));
+                        deadlineSources(engine, node.transactions.lockWaits()),
+                        environment.newMetricGroup(),
+                        onFatal);
     }
 
     private static SessionCache newSessionCache(MetricGroup metrics) {
@@ -253,7 +219,7 @@ record StoreRuntime(
                             AllocateSplitRequest.newBuilder()
                                     .setClusterId(self.clusterId())
                                     .setRegion(parent)
-                                    .setSplitKey(ByteString.copyFrom(key.unsafeArray()))
+                                    .setSplitKey(ByteStrings.toProto(key))
                                     .build());
             return Region.newBuilder()
                     .setId(ids.getRegionId())
@@ -293,13 +259,10 @@ record StoreRuntime(
     }
 
     CompletableFuture<?> abortAdditions() {
-        return CompletableFuture.allOf(
-                regions.all().stream()
-                        .map(region ->
-                                region.<CompletableFuture<?>>query(
-                                        RaftGroup::abortAdditions,
-                                        CompletableFuture.completedFuture(true)))
-                        .toArray(CompletableFuture<?>[]::new));
+        CompletableFuture<?> none = CompletableFuture.completedFuture(true);
+        return Futures.forEach(
+                regions.all(),
+                region -> region.<CompletableFuture<?>>query(RaftGroup::abortAdditions, none));
     }
 
     /** Transfers leadership of all replicated regions to other stores. */

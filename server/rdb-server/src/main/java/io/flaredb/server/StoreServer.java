@@ -163,7 +163,7 @@ public final class StoreServer implements AutoCloseable {
                             requested.listen(),
                             options.environment(),
                             services,
-                            StoreNode.STOP_GRACE,
+                            StoreShutdown.STOP_GRACE,
                             loops);
             server.memory().onRejection(node.requestErrors()::reject);
         } catch (RuntimeException e) {
@@ -203,7 +203,7 @@ public final class StoreServer implements AutoCloseable {
                         node.policy(),
                         pd,
                         () -> node.identity().clusterId(),
-                        () -> node.registration(address().toString()).build(),
+                        () -> node.joiner.registration(address().toString()).build(),
                         node::storedRegions,
                         options.environment().clock()));
         cluster =
@@ -333,7 +333,7 @@ public final class StoreServer implements AutoCloseable {
                 .map(StoreStatus::getStore)
                 .filter(store -> store.getId() == node.identity().storeId())
                 .forEach(store -> checkNotRunningAt(store.getAddress()));
-        String registered = node.checkRegistration(pd, address().toString());
+        String registered = node.joiner.checkRegistration(pd, address().toString());
         checkNotRunningAt(registered);
         return registered.equals(address().toString());
     }
@@ -402,6 +402,30 @@ public final class StoreServer implements AutoCloseable {
         } while (scheduler.nanoTime() - deadlineNanos < 0);
     }
 
+    /** Adds the services that need the replicas, and starts the replicas. */
+    private void startServing() {
+        StoreService storeService =
+                new StoreService(
+                        scheduler,
+                        node.identity(),
+                        node.compactor(),
+                        node.recoverer(),
+                        node.banDetector());
+        server.add(checkingTargetHost(node.replication(), address()));
+        server.add(checkingTargetHost(node.newRegionService(), address()));
+        server.add(checkingTargetHost(storeService, address()));
+        node.requireRuntime().heartbeatTask.reportProcessUsage();
+        node.start();
+        node.detectStalls(loops);
+        server.setHealthCondition(
+                FlareKvGrpc.SERVICE_NAME,
+                "no region on this store has a leader; a majority of the replicas may be unreachable",
+                node::hasQuorum);
+        node.handler().forwardWith(proxy);
+        lockService.forwardWith(locks);
+        watchService.forwardWith(proxy.newWatchProxy(options.watchLimits(), node.watches()));
+    }
+
     private static BindableService checkingTargetHost(
             BindableService service, HostAndPort address) {
         return () -> ServerInterceptors.intercept(service, new TargetHostCheck(address.host()));
@@ -448,29 +472,7 @@ public final class StoreServer implements AutoCloseable {
                 verifyAddress();
                 int missingStores = node.join(pd, cluster, address().toString());
                 if (missingStores == 0) {
-                    server.add(checkingTargetHost(node.replication(), address()));
-                    server.add(checkingTargetHost(node.newRegionService(), address()));
-                    server.add(
-                            checkingTargetHost(
-                                    new StoreService(
-                                            scheduler,
-                                            node.identity(),
-                                            node.compactor(),
-                                            node.recoverer(),
-                                            node.banDetector()),
-                                    address()));
-                    node.requireRuntime().heartbeatTask().reportProcessUsage();
-                    node.start();
-                    node.detectStalls(loops);
-                    server.setHealthCondition(
-                            FlareKvGrpc.SERVICE_NAME,
-                            "no region on this store has a leader; a majority of the replicas may be unreachable",
-                            node::hasQuorum);
-
-                    node.handler().forwardWith(proxy);
-                    lockService.forwardWith(locks);
-                    watchService.forwardWith(
-                            proxy.newWatchProxy(options.watchLimits(), node.watches()));
+                    startServing();
                     return true;
                 }
                 if (bootstrapTimeout != null

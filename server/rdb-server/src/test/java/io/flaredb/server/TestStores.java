@@ -248,14 +248,14 @@ public final class TestStores implements AutoCloseable {
     }
 
     public static ReplicaLifecycle lifecycleOf(StoreNode node) {
-        return node.requireRuntime().lifecycle();
+        return node.requireRuntime().lifecycle;
     }
 
     public static PeerRegistry registryOf(StoreNode node) {
-        return node.requireRuntime().regions();
+        return node.requireRuntime().regions;
     }
 
     public static ChangeContext changesOf(StoreNode node) {
-        return node.requireRuntime().changes();
+        return node.requireRuntime().changes;
     }
 }

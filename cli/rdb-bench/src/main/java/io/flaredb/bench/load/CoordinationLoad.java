@@ -56,10 +56,9 @@ final class CoordinationLoad implements AutoCloseable {
         CompletableFuture<OperationResult> done = new CompletableFuture<>();
         deliveries.put(key, new Delivery(new AtomicInteger(watchers.size()), done));
         target.putWatched(key, value)
-                .whenComplete((unused2, failure) -> {
-                    if (failure != null) {
-                        done.completeExceptionally(failure);
-                    }
+                .exceptionally(failure -> {
+                    done.completeExceptionally(failure);
+                    return null;
                 });
         return done.orTimeout(EVENT_TIMEOUT_SECONDS, TimeUnit.SECONDS);
     }

@@ -129,10 +129,10 @@ public final class Configuration {
         if (both == null) {
             return;
         }
-        ADDRESSES.forEach(name ->
-                given.computeIfPresent(
-                        name,
-                        (unused, one) -> one.layer().compareTo(both.layer()) < 0 ? null : one));
+        given.values()
+                .removeIf(one ->
+                        ADDRESSES.contains(one.key().name())
+                                && one.layer().compareTo(both.layer()) < 0);
         List<Setting> others = ADDRESSES.stream().map(given::get).filter(Objects::nonNull).toList();
         if (others.isEmpty() || others.stream().anyMatch(one -> one.layer() == both.layer())) {
             return;

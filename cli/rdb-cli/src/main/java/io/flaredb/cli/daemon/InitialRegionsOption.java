@@ -1,10 +1,11 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.SizeLimits;
+import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.Encoding;
-import java.util.ArrayList;
+import io.flaredb.server.InitialRegions;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
@@ -33,34 +34,13 @@ public final class InitialRegionsOption {
     static final class SplitKeysConverter implements ITypeConverter<SplitKeys> {
         @Override
         public SplitKeys convert(String text) {
-            List<Bytes> keys = new ArrayList<>();
-            for (String part : text.split(",", -1)) {
-                Bytes key = key(text, part);
-                if (!keys.isEmpty() && key.compareTo(keys.getLast()) <= 0) {
-                    throw new TypeConversionException(
-                            "'"
-                                    + text
-                                    + "' has "
-                                    + key
-                                    + " after "
-                                    + keys.getLast()
-                                    + "; split keys must be unique and in ascending order");
-                }
-                keys.add(key);
+            String subject = "'" + text + "'";
+            if (Encoding.hasReplacementCharacter(text)) {
+                throw new TypeConversionException(subject + " is not valid UTF-8");
             }
-            return new SplitKeys(List.copyOf(keys));
-        }
-
-        private static Bytes key(String text, String part) {
-            Bytes key = Bytes.utf8(part);
-            if (Encoding.hasReplacementCharacter(part)) {
-                throw new TypeConversionException("'" + text + "' is not valid UTF-8");
-            }
-            String problem = SizeLimits.keyProblem(key.size());
-            if (problem != null) {
-                throw new TypeConversionException("'" + text + "': " + problem);
-            }
-            return key;
+            List<Bytes> keys = Stream.of(text.split(",", -1)).map(Bytes::utf8).toList();
+            return new SplitKeys(
+                    Converters.parse(keys, all -> InitialRegions.checkSplitKeys(subject, all)));
         }
     }
 }

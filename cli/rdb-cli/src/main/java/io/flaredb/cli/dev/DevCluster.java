@@ -9,6 +9,7 @@ import io.flaredb.cli.node.NodeCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Table;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.address.ServerAddress;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -118,8 +119,7 @@ final class DevCluster implements AutoCloseable {
 
     /** Returns a future that completes when all processes have exited. */
     CompletableFuture<Void> exited() {
-        return CompletableFuture.allOf(
-                nodes.stream().map(ChildProcess::exited).toArray(CompletableFuture[]::new));
+        return Futures.forEach(nodes, ChildProcess::exited);
     }
 
     /** Returns a table of all processes. */

@@ -238,11 +238,7 @@ public final class DevCommand extends DaemonCommand {
 
     /** Gives the nodes consecutive ports for each key space. */
     private List<String> etcdArguments(int node) {
-        try {
-            return etcd.arguments(first -> DevAddresses.offset(first, node, nodes));
-        } catch (IllegalArgumentException e) {
-            throw new UsageException(e.getMessage(), e);
-        }
+        return etcd.arguments(first -> DevAddresses.offset(first, node, nodes));
     }
 
     /**

@@ -407,10 +407,10 @@ public final class CasCommand extends CommandGroup {
     private static ExitCode report(
             Bytes key, long expectedVersion, CasResult result, Output output) {
         return switch (result) {
-            case CasResult.Swapped(long version) -> {
-                yield output.result(
-                        new SwappedJson(true, new Uint64(version)), Long.toUnsignedString(version));
-            }
+            case CasResult.Swapped(long version) ->
+                    output.result(
+                            new SwappedJson(true, new Uint64(version)),
+                            Long.toUnsignedString(version));
             case CasResult.Conflict(long currentVersion, Optional<Bytes> currentValue) -> {
                 if (output.isJson()) {
                     output.json(

@@ -34,6 +34,12 @@ public final class Futures {
         }
     }
 
+    /** Runs an action when a future completes in any way, and then completes like that future. */
+    public static <T extends @Nullable Object> CompletableFuture<T> always(
+            CompletableFuture<T> future, Runnable action) {
+        return future.whenComplete((result, error) -> action.run());
+    }
+
     /** Returns whether a future has already completed normally. */
     public static boolean hasSucceeded(CompletableFuture<?> future) {
         return future.isDone() && !future.isCompletedExceptionally();

@@ -47,8 +47,7 @@ public final class ChangeContext {
             if (!changing.add(region)) {
                 throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
             }
-            return Futures.started(change)
-                    .whenComplete((unused, unused2) -> changing.remove(region));
+            return Futures.always(Futures.started(change), () -> changing.remove(region));
         });
     }
 

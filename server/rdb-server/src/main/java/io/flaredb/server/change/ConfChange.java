@@ -53,7 +53,7 @@ abstract class ConfChange extends RegionChange<Region> {
         // SOFAJRaft checks whether a new replica has caught up only after an append, and can miss
         // the moment. An idle region needs another entry to trigger the check again.
         Future<?> noOps = loop.repeat(NO_OP_INTERVAL, () -> region.propose(NO_OP));
-        return inRaft(change).whenComplete((unused, unused2) -> noOps.cancel(false));
+        return Futures.always(inRaft(change), () -> noOps.cancel(false));
     }
 
     final CompletableFuture<Region> updatedDescriptor(boolean listsPeer) {
@@ -76,15 +76,13 @@ abstract class ConfChange extends RegionChange<Region> {
     final CompletableFuture<?> destroyReplica(Region without) {
         return context.otherStores
                 .destroyReplica(without, peer)
-                .handle((unused, failure) -> {
-                    if (failure != null) {
-                        log.info(
-                                "could not destroy replica {} of region {}: {}",
-                                Long.toUnsignedString(peer.getId()),
-                                region.id(),
-                                Futures.unwrap(failure).getMessage());
-                    }
-                    return true;
+                .exceptionally(failure -> {
+                    log.info(
+                            "could not destroy replica {} of region {}: {}",
+                            Long.toUnsignedString(peer.getId()),
+                            region.id(),
+                            Futures.unwrap(failure).getMessage());
+                    return null;
                 });
     }
 }

@@ -140,8 +140,7 @@ public final class ConfChangeCoordinator {
             throw new ChangeRejectedException(
                     ("region %s would have %d of its %d configured replicas; add another replica first,"
                                     + " or force the removal (--force)")
-                            .formatted(region.id(), before.getPeersCount() - 1, configured),
-                    null);
+                            .formatted(region.id(), before.getPeersCount() - 1, configured));
         }
     }
 

@@ -52,8 +52,7 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
                                 "store %s is not responding to the leader of region %s"
                                         .formatted(
                                                 Long.toUnsignedString(to.getStoreId()),
-                                                region.id()),
-                                null);
+                                                region.id()));
                     }
                     drain();
                 });
@@ -61,11 +60,10 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
 
     private void drain() {
         paused = true;
-        enter(
+        enterIgnoringFailure(
                 State.DRAINING_PROPOSALS,
                 loop.within(PROPOSAL_DRAIN_TIMEOUT, region.proposer().pause()),
-                unused -> transfer(),
-                unused -> transfer());
+                this::transfer);
     }
 
     private void transfer() {
@@ -74,7 +72,7 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
         enter(
                 State.TRANSFERRING,
                 inRaft(context.electionTimeout.plus(TRANSFER_MARGIN), done),
-                unused -> finish(region.state()));
+                () -> finish(region.state()));
     }
 
     private CompletableFuture<Void> request() {

@@ -136,8 +136,7 @@ public final class MembershipVerifier {
         if (decommissioning) {
             throw new ChangeRejectedException(
                     "store %s accepts no replicas because it is being decommissioned; cancel that first"
-                            .formatted(Long.toUnsignedString(storeId)),
-                    null);
+                            .formatted(Long.toUnsignedString(storeId)));
         }
         return query(leaderStoreId, region.getId())
                 .thenCompose(view -> {
@@ -159,8 +158,7 @@ public final class MembershipVerifier {
                             .formatted(
                                     Long.toUnsignedString(leaderStoreId),
                                     Long.toUnsignedString(peer.getId()),
-                                    Long.toUnsignedString(region.getId())),
-                    null);
+                                    Long.toUnsignedString(region.getId())));
         }
         validate(view.getRegion(), peer);
     }
@@ -173,8 +171,7 @@ public final class MembershipVerifier {
                     "store %s has not confirmed that peer %s is a member"
                             .formatted(
                                     Long.toUnsignedString(senderStoreId),
-                                    Long.toUnsignedString(peer.getId())),
-                    null);
+                                    Long.toUnsignedString(peer.getId())));
         }
         validate(view.getRegion(), peer);
         return lifecycle.createMissing(view.getRegion(), peer);

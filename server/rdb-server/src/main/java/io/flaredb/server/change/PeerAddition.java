@@ -69,10 +69,7 @@ final class PeerAddition extends ConfChange {
         }
         var compacted =
                 region.propose(NO_OP).thenComposeAsync(unused -> region.group().snapshot(), loop);
-        enter(
-                State.COMPACTING_LOG,
-                inRaft(LOG_TIMEOUT, compacted),
-                unused -> compactIfRangeChanged());
+        enter(State.COMPACTING_LOG, inRaft(LOG_TIMEOUT, compacted), this::compactIfRangeChanged);
     }
 
     private void createReplica() {
@@ -80,7 +77,7 @@ final class PeerAddition extends ConfChange {
         enter(
                 State.CREATING_REPLICA,
                 context.otherStores.createReplica(before, peer),
-                unused -> addVoter());
+                this::addVoter);
     }
 
     private void addVoter() {
@@ -90,7 +87,7 @@ final class PeerAddition extends ConfChange {
         enter(
                 State.CATCHING_UP,
                 committed(region.group().addPeer(RegionDescriptors.raftPeer(peer))),
-                unused -> updateDescriptor(),
+                this::updateDescriptor,
                 this::onNotAdded);
     }
 
@@ -118,17 +115,14 @@ final class PeerAddition extends ConfChange {
             enter(
                     State.PROBING_STORE,
                     context.otherStores.createReplica(before, peer),
-                    unused -> addVoter(),
+                    this::addVoter,
                     unused -> abandon(failure));
         }
     }
 
     private void abandon(Throwable failure) {
         context.joiningPeers.remove(region);
-        enter(
-                State.ABANDONING_REPLICA,
-                destroyReplica(region.descriptor()),
-                unused -> fail(failure));
+        enter(State.ABANDONING_REPLICA, destroyReplica(region.descriptor()), () -> fail(failure));
     }
 
     @Override

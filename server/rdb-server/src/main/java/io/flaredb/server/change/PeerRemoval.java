@@ -47,15 +47,14 @@ final class PeerRemoval extends ConfChange {
         enter(
                 State.CHECKING_SNAPSHOTS,
                 new ReadSnapshotGuard(context.otherStores).checkRemoval(before, alive, peer),
-                unused -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
+                () -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
     }
 
     private void remove(List<Peer> alive) {
         if (alive.contains(peer) && alive.size() <= minAlive) {
             throw new ChangeRejectedException(
                     "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
-                            .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())),
-                    null);
+                            .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())));
         }
         checkQuorumAfterRemoval(alive);
         if (peer.equals(region.self())) {
@@ -71,11 +70,11 @@ final class PeerRemoval extends ConfChange {
         enter(
                 State.REMOVING_VOTER,
                 committed(region.group().removePeer(RegionDescriptors.raftPeer(peer))),
-                unused -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
+                () -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
     }
 
     private void destroy(Region after) {
-        enter(State.DESTROYING_REPLICA, destroyReplica(after), unused -> finish(after));
+        enter(State.DESTROYING_REPLICA, destroyReplica(after), () -> finish(after));
     }
 
     /**
@@ -100,8 +99,7 @@ final class PeerRemoval extends ConfChange {
                                     unresponsive.stream()
                                             .map(Peer::getStoreId)
                                             .map(Long::toUnsignedString)
-                                            .collect(Collectors.joining(", "))),
-                    null);
+                                            .collect(Collectors.joining(", "))));
         }
     }
 }

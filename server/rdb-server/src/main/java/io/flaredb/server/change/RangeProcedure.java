@@ -124,11 +124,7 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
     /** Waits for other replicas. The change has not taken effect, so a failure is a rejection. */
     final void awaitReplicas(
             Enum<?> state, CompletableFuture<?> replicas, Duration timeout, Runnable next) {
-        enter(
-                state,
-                inRaft(timeout, replicas),
-                unused -> next.run(),
-                failure -> fail(rejection(failure, timeout)));
+        enter(state, inRaft(timeout, replicas), next, failure -> fail(rejection(failure, timeout)));
     }
 
     private Throwable rejection(Throwable failure, Duration timeout) {

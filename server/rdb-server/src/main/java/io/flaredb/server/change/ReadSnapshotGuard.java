@@ -7,9 +7,12 @@ import com.google.common.collect.Sets;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ChangeRejectedException;
+import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 
 /**
  * Postpones a scheduler's step while it would leave an open read snapshot on a minority of a
@@ -21,17 +24,16 @@ import java.util.concurrent.CompletableFuture;
  */
 record ReadSnapshotGuard(StoreAdminClient stores) {
     CompletableFuture<?> checkRemoval(Region region, List<Peer> alive, Peer removed) {
+        int minority = (region.getPeersCount() - 1) / 2;
         return holders(region.getId(), alive)
-                .thenAccept(holders ->
-                        holders.asMap()
-                                .values()
-                                .forEach(storeIds -> {
-                                    if (storeIds.contains(removed.getStoreId())
-                                            && storeIds.size() - 1
-                                                    <= (region.getPeersCount() - 1) / 2) {
-                                        throw postponed();
-                                    }
-                                }));
+                .thenAccept(holders -> {
+                    for (Collection<Long> storeIds : holders.asMap().values()) {
+                        if (storeIds.contains(removed.getStoreId())
+                                && storeIds.size() - 1 <= minority) {
+                            throw postponed();
+                        }
+                    }
+                });
     }
 
     CompletableFuture<?> checkMerge(Region target, long sourceId) {
@@ -54,23 +56,19 @@ record ReadSnapshotGuard(StoreAdminClient stores) {
     /** Returns the IDs of the stores that have each snapshot. */
     private CompletableFuture<SetMultimap<Long, Long>> holders(long regionId, List<Peer> peers) {
         SetMultimap<Long, Long> holders = Multimaps.synchronizedSetMultimap(HashMultimap.create());
-        return CompletableFuture.allOf(
-                        peers.stream()
-                                .map(Peer::getStoreId)
-                                .map(store ->
-                                        stores.membership(store, regionId)
-                                                .thenAccept(view ->
-                                                        view.getReadSnapshotsList()
-                                                                .forEach(timestamp ->
-                                                                        holders.put(
-                                                                                timestamp, store))))
-                                .toArray(CompletableFuture<?>[]::new))
+        List<CompletableFuture<?>> queries = new ArrayList<>();
+        for (Peer peer : peers) {
+            Consumer<Long> add = timestamp -> holders.put(timestamp, peer.getStoreId());
+            queries.add(
+                    stores.membership(peer.getStoreId(), regionId)
+                            .thenAccept(view -> view.getReadSnapshotsList().forEach(add)));
+        }
+        return CompletableFuture.allOf(queries.toArray(CompletableFuture<?>[]::new))
                 .handle((unused, unused2) -> holders);
     }
 
     private static RuntimeException postponed() {
         return new ChangeRejectedException(
-                "waiting for the end of a backup or read snapshot that needs the current replicas",
-                null);
+                "waiting for the end of a backup or read snapshot that needs the current replicas");
     }
 }

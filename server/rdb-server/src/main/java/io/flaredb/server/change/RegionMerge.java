@@ -76,10 +76,7 @@ final class RegionMerge extends RangeProcedure<Region> {
     private void check(RegionPeer source) {
         right = source.descriptor();
         checkNeighbors(source);
-        enter(
-                State.CHECKING_LEASES,
-                loop.offload(() -> checkLeases(source)),
-                unused -> flush(source));
+        enter(State.CHECKING_LEASES, loop.offload(() -> checkLeases(source)), () -> flush(source));
     }
 
     /** Finds a failed replica, and does most of the flushing, while the source still serves. */
@@ -116,9 +113,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         enter(
                 State.RECHECKING_LEASES,
                 loop.offload(() -> checkLeases(source)),
-                unused ->
-                        awaitReplicas(
-                                State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
+                () -> awaitReplicas(State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
     }
 
     private void commit() {
@@ -170,8 +165,7 @@ final class RegionMerge extends RangeProcedure<Region> {
 
     private ChangeRejectedException notOnSameStores() {
         return new ChangeRejectedException(
-                "regions %s and %s are not on the same stores".formatted(region.id(), sourceId),
-                null);
+                "regions %s and %s are not on the same stores".formatted(region.id(), sourceId));
     }
 
     private void checkLeases(RegionPeer source) {
@@ -184,8 +178,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         if (order != 0 && older.stateMachine().leaseCounts().total() > 0) {
             throw new ChangeRejectedException(
                     "region %s has leases that would end, because its neighbor has had an unsafe recovery"
-                            .formatted(older.id()),
-                    null);
+                            .formatted(older.id()));
         }
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.server.change;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.Namespace;
@@ -8,6 +7,7 @@ import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -84,7 +84,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
 
     private void onAllocated(Region ids) {
         child.mergeFrom(ids)
-                .setStartKey(ByteString.copyFrom(key.unsafeArray()))
+                .setStartKey(ByteStrings.toProto(key))
                 .setEndKey(descriptor.getEndKey());
         child.getEpochBuilder()
                 .setConfVersion(RegionDescriptors.FIRST_CONF_VERSION)
@@ -130,7 +130,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
         enter(
                 State.STARTING_CHILD,
                 loop.within(ELECTION_WAIT, started.handle((unused, unused2) -> true)),
-                unused -> elect(),
+                this::elect,
                 unused -> respond());
     }
 
@@ -144,7 +144,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
         enter(
                 State.ELECTING_CHILD,
                 loop.until(ELECTION_WAIT, () -> replica.state().leader() != null),
-                unused2 -> respond());
+                this::respond);
     }
 
     private void respond() {

@@ -84,8 +84,8 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
         if (stores.isEmpty()) {
             throw new ChangeRejectedException(
                     "keeping peer %s of region %s because no other replica confirms its removal"
-                            .formatted(Long.toUnsignedString(replica.self().getId()), replica.id()),
-                    null);
+                            .formatted(
+                                    Long.toUnsignedString(replica.self().getId()), replica.id()));
         }
         enter(State.QUERYING_HINTED_LEADER, queryNext(), this::onHintedView, unused -> queryHint());
     }

@@ -34,7 +34,7 @@ public record ReplicaFlusher(
                 .thenCompose(applied -> {
                     if (!applied) {
                         throw new ChangeRejectedException(
-                                "the replica of region " + id + " is missing or lagging", null);
+                                "the replica of region " + id + " is missing or lagging");
                     }
                     return loop.offload(() -> engine.replicas().flush(id, index));
                 });

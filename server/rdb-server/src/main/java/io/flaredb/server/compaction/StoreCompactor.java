@@ -225,7 +225,7 @@ public final class StoreCompactor implements AutoCloseable {
 
     private static ChangeRejectedException stopping() {
         return new ChangeRejectedException(
-                "the store is stopping; compact it after it has restarted", null);
+                "the store is stopping; compact it after it has restarted");
     }
 
     /** Cancels the running compaction and waits for it to end. Idempotent. */

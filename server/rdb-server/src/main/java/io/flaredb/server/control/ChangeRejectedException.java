@@ -9,6 +9,10 @@ import org.jspecify.annotations.Nullable;
 public final class ChangeRejectedException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
+    public ChangeRejectedException(String message) {
+        super(message);
+    }
+
     public ChangeRejectedException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }

@@ -127,8 +127,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
             Supplier<CompletableFuture<T>> operation) {
         CompletableFuture<T> result = new CompletableFuture<>();
         submitted.add(result);
-        result.whenComplete((unused, unused2) -> submitted.remove(result));
-        execute(() -> forward(Futures.started(operation), result));
+        Futures.always(result, () -> submitted.remove(result));
+        execute(() -> Futures.relay(Futures.started(operation), Runnable::run, result));
         if (closed) {
             failSubmitted();
         }
@@ -155,20 +155,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
                                 result.completeExceptionally(
                                         new TimeoutException(
                                                 "the change did not finish within " + timeout)));
-        result.whenComplete((unused, unused2) -> timer.cancel(false));
-        forward(future, result);
-        return result;
-    }
-
-    private static <T extends @Nullable Object> void forward(
-            CompletableFuture<T> from, CompletableFuture<T> to) {
-        from.whenComplete((value, failure) -> {
-            if (failure == null) {
-                to.complete(value);
-            } else {
-                to.completeExceptionally(Futures.unwrap(failure));
-            }
-        });
+        Futures.always(result, () -> timer.cancel(false));
+        return Futures.relay(future, Runnable::run, result);
     }
 
     /**
@@ -184,8 +172,9 @@ public final class ControlLoop implements Executor, AutoCloseable {
                             waiter.check();
                             waiter.met().complete(false);
                         });
-        waiter.met()
-                .whenComplete((unused, unused2) -> {
+        Futures.always(
+                waiter.met(),
+                () -> {
                     waiters.remove(waiter);
                     timer.cancel(false);
                 });

@@ -48,6 +48,25 @@ public abstract class Procedure<R> {
     /** Runs once, before the result completes. */
     protected void cleanUp() {}
 
+    /** Enters a state whose event has no value. The procedure fails if the event does. */
+    protected final void enter(Enum<?> state, CompletableFuture<?> event, Runnable onSuccess) {
+        enter(state, event, onSuccess, this::fail);
+    }
+
+    protected final void enter(
+            Enum<?> state,
+            CompletableFuture<?> event,
+            Runnable onSuccess,
+            Consumer<Throwable> onFailure) {
+        enter(state, event, unused -> onSuccess.run(), onFailure);
+    }
+
+    /** Enters a state that ends in the same way whether its event succeeds or fails. */
+    protected final void enterIgnoringFailure(
+            Enum<?> state, CompletableFuture<?> event, Runnable next) {
+        enter(state, event, next, unused -> next.run());
+    }
+
     /** Enters a state. The procedure fails if the event does. */
     protected final <T extends @Nullable Object> void enter(
             Enum<?> state, CompletableFuture<T> event, Consumer<T> onSuccess) {

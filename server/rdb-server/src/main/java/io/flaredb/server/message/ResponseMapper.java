@@ -1,7 +1,7 @@
 package io.flaredb.server.message;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.UnsafeByteOperations;
+import static io.flaredb.rpc.ByteStrings.toProto;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseRecord;
@@ -62,7 +62,7 @@ public final class ResponseMapper {
     public static RawGetResponse rawGet(@Nullable Bytes value) {
         var response = RawGetResponse.newBuilder();
         if (value != null) {
-            response.setValue(wrap(value));
+            response.setValue(toProto(value));
         }
         return response.build();
     }
@@ -71,7 +71,7 @@ public final class ResponseMapper {
         var response = RawScanResponse.newBuilder();
         page.entries().forEach(entry -> response.addEntries(entry(entry)));
         if (page.resumeKey() != null) {
-            response.setResumeKey(wrap(page.resumeKey()));
+            response.setResumeKey(toProto(page.resumeKey()));
         }
         return response.build();
     }
@@ -85,12 +85,12 @@ public final class ResponseMapper {
     public static CasGetResponse casGet(@Nullable CasValue value, LongSupplier clock) {
         var response = CasGetResponse.newBuilder();
         if (value != null) {
-            response.setVersion(value.version()).setValue(wrap(value.value()));
+            response.setVersion(value.version()).setValue(toProto(value.value()));
             switch (value.expiry()) {
                 case null -> {}
                 case KeyExpiry.Deadline deadline ->
                         response.setTtlMs(deadline.remainingMillis(clock.getAsLong()));
-                case KeyExpiry.Attached(Bytes leaseId) -> response.setLeaseId(wrap(leaseId));
+                case KeyExpiry.Attached(Bytes leaseId) -> response.setLeaseId(toProto(leaseId));
             }
         }
         return response.build();
@@ -100,7 +100,7 @@ public final class ResponseMapper {
         var response = CasScanResponse.newBuilder();
         page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         if (page.resumeKey() != null) {
-            response.setResumeKey(wrap(page.resumeKey()));
+            response.setResumeKey(toProto(page.resumeKey()));
         }
         return response.build();
     }
@@ -114,7 +114,7 @@ public final class ResponseMapper {
     public static CountResponse count(CountPage page) {
         var response = CountResponse.newBuilder().setCount(page.count());
         if (page.resumeKey() != null) {
-            response.setResumeKey(wrap(page.resumeKey()));
+            response.setResumeKey(toProto(page.resumeKey()));
         }
         return response.build();
     }
@@ -196,7 +196,7 @@ public final class ResponseMapper {
         } else if (result instanceof CommandResult.Aborted) {
             response.setConflict(NotApplied.getDefaultInstance());
         } else if (result instanceof CommandResult.IncrementFailed(Bytes key)) {
-            response.setIncrementFailed(wrap(key));
+            response.setIncrementFailed(toProto(key));
         } else if (result instanceof CommandResult.LeaseEnded) {
             response.setLeaseEnded(LEASE_ENDED);
         } else {
@@ -216,7 +216,7 @@ public final class ResponseMapper {
 
     public static LeaseGrantResponse leaseGrant(CommandResult result) {
         if (result instanceof CommandResult.LeaseGranted(Bytes leaseId)) {
-            return LeaseGrantResponse.newBuilder().setLeaseId(wrap(leaseId)).build();
+            return LeaseGrantResponse.newBuilder().setLeaseId(toProto(leaseId)).build();
         }
         if (!(result instanceof CommandResult.TooManyLeases(boolean ofOwner, int limit))) {
             throw reusedRequestId(result);
@@ -264,21 +264,21 @@ public final class ResponseMapper {
             LeaseRecord lease = LeaseRecord.decode(entry.value());
             if (owner == null || owner.equals(lease.owner())) {
                 response.addLeasesBuilder()
-                        .setLeaseId(wrap(entry.key()))
+                        .setLeaseId(toProto(entry.key()))
                         .setStatus(leaseStatus(lease, clock));
             }
         }
         if (page.resumeKey() != null) {
-            response.setResumeKey(wrap(page.resumeKey()));
+            response.setResumeKey(toProto(page.resumeKey()));
         }
         return response.build();
     }
 
     public static LeaseKeysResponse leaseKeys(ScanPage<Bytes> page) {
         var response = LeaseKeysResponse.newBuilder();
-        page.entries().forEach(key -> response.addKeys(wrap(key)));
+        page.entries().forEach(key -> response.addKeys(toProto(key)));
         if (page.resumeKey() != null) {
-            response.setResumeKey(wrap(page.resumeKey()));
+            response.setResumeKey(toProto(page.resumeKey()));
         }
         return response.build();
     }
@@ -308,16 +308,16 @@ public final class ResponseMapper {
                     response.setSwap(compareAndSwap(swap, true, true));
             case CommandResult.BatchResult batch -> response.setBatch(casBatch(batch));
             case CommandResult.IncrementResult sum -> response.setIncrement(casIncrement(sum));
-            case CommandResult.LeaseGranted unused -> response.setLeaseGrant(leaseGrant(result));
-            case CommandResult.TooManyLeases unused -> response.setLeaseGrant(leaseGrant(result));
+            case CommandResult.LeaseGranted granted -> response.setLeaseGrant(leaseGrant(granted));
+            case CommandResult.TooManyLeases leases -> response.setLeaseGrant(leaseGrant(leases));
             case CommandResult.LeaseDenied unused ->
                     response.setNotApplied(NotApplied.getDefaultInstance());
-            case CommandResult.Committed unused -> response.setCommit(commit(result));
+            case CommandResult.Committed committed -> response.setCommit(commit(committed));
             case CommandResult.Aborted() -> response.setCommit(commit(result));
-            case CommandResult.IncrementFailed unused -> response.setCommit(commit(result));
-            case CommandResult.LeasesRenewed unused -> throw reusedRequestId(result);
-            case CommandResult.Prepared unused -> throw reusedRequestId(result);
-            case CommandResult.Opaque unused -> throw reusedRequestId(result);
+            case CommandResult.IncrementFailed failed -> response.setCommit(commit(failed));
+            case CommandResult.LeasesRenewed other -> throw reusedRequestId(other);
+            case CommandResult.Prepared other -> throw reusedRequestId(other);
+            case CommandResult.Opaque other -> throw reusedRequestId(other);
             case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
@@ -337,7 +337,7 @@ public final class ResponseMapper {
             case DedupResult.Applied(CommandResult result) -> result;
             case DedupResult.Duplicate(CommandResult result) -> result;
             case DedupResult.Fenced() -> throw reusedRequestId(applied);
-            case DedupResult.Expired unused -> throw reusedRequestId(applied);
+            case DedupResult.Expired other -> throw reusedRequestId(other);
         };
     }
 
@@ -345,36 +345,31 @@ public final class ResponseMapper {
         var message = Conflict.newBuilder().setCurrentVersion(conflict.currentVersion());
         Bytes value = conflict.currentValue();
         if (wantValue && value != null) {
-            message.setCurrentValue(wrap(value));
+            message.setCurrentValue(toProto(value));
         }
         return message.setValueOmitted(wantValue && conflict.lacksValue()).build();
     }
 
     private static KeyValue entry(RawEntry entry) {
         return KeyValue.newBuilder()
-                .setKey(wrap(entry.key()))
-                .setValue(wrap(entry.value()))
+                .setKey(toProto(entry.key()))
+                .setValue(toProto(entry.value()))
                 .build();
     }
 
     private static VersionedEntry entry(CasEntry entry, LongSupplier clock) {
         var message =
                 VersionedEntry.newBuilder()
-                        .setKey(wrap(entry.key()))
+                        .setKey(toProto(entry.key()))
                         .setVersion(entry.version())
-                        .setValue(wrap(entry.value()));
+                        .setValue(toProto(entry.value()));
         switch (entry.expiry()) {
             case null -> {}
             case KeyExpiry.Deadline deadline ->
                     message.setTtlMs(deadline.remainingMillis(clock.getAsLong()));
-            case KeyExpiry.Attached(Bytes leaseId) -> message.setLeaseId(wrap(leaseId));
+            case KeyExpiry.Attached(Bytes leaseId) -> message.setLeaseId(toProto(leaseId));
         }
         return message.build();
-    }
-
-    /** Avoids a copy, which is safe because {@link Bytes} is immutable. */
-    private static ByteString wrap(Bytes bytes) {
-        return UnsafeByteOperations.unsafeWrap(bytes.unsafeArray());
     }
 
     private static IllegalArgumentException reusedRequestId(Object storedResult) {

@@ -1,6 +1,5 @@
 package io.flaredb.server.placement;
 
-import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.pd.PdChannel;
@@ -31,6 +30,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.rpc.ByteStrings;
 import io.grpc.ChannelCredentials;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -189,7 +189,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         GetRegionRequest request =
                 GetRegionRequest.newBuilder()
                         .setClusterId(clusterId)
-                        .setKey(UnsafeByteOperations.unsafeWrap(key.unsafeArray()))
+                        .setKey(ByteStrings.toProto(key))
                         .build();
         GetRegionResponse response = call(PlacementDriverGrpc.getGetRegionMethod(), request);
         return response.hasRoute()

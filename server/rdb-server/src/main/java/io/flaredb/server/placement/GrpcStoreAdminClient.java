@@ -182,7 +182,7 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                 stub -> {
                     GetHashResponse response = stub.getHash(request.build());
                     if (response.hasRegionError()) {
-                        throw new ChangeRejectedException("the store does not have the peer", null);
+                        throw new ChangeRejectedException("the store does not have the peer");
                     }
                     return response.getChecksum();
                 });

@@ -1,6 +1,7 @@
 package io.flaredb.server.recovery;
 
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.region.PeerRegistry;
@@ -127,8 +128,7 @@ public final class BanDetector {
         }
         CompletableFuture<Boolean> banned = new CompletableFuture<>();
         banned.thenRun(() -> onFatal.accept(recordBan()));
-        query(unresponsive, () -> banned.complete(true))
-                .whenComplete((unused, unused2) -> checking.set(false));
+        Futures.always(query(unresponsive, () -> banned.complete(true)), () -> checking.set(false));
     }
 
     private static Stream<Peer> unresponsivePeers(RegionPeer replica) {
@@ -147,10 +147,7 @@ public final class BanDetector {
                         onBan.run();
                     }
                 };
-        return CompletableFuture.allOf(
-                stores.stream()
-                        .map(id -> lostStoresKnownTo.apply(id).thenAccept(check))
-                        .toArray(CompletableFuture<?>[]::new));
+        return Futures.forEach(stores, id -> lostStoresKnownTo.apply(id).thenAccept(check));
     }
 
     private DataDirectoryUnusableException recordBan() {

@@ -270,11 +270,9 @@ public final class RegionRecoverer {
             commands.add(release(new MergeSource(id, applied.bounds().version(), 0)));
         }
         editor.forEachUnapplied(entry -> {
-            if (RaftCommandCodec.decode(entry)
-                            instanceof
-                            RaftCommand.Stamped(
-                                    var unused,
-                                    RaftCommand.InEpoch(var unused2, Merge merge))
+            if (RaftCommandCodec.decode(entry) instanceof RaftCommand.Stamped stamped
+                    && stamped.command() instanceof RaftCommand.InEpoch inEpoch
+                    && inEpoch.command() instanceof Merge merge
                     && merge.step() == Merge.Step.FREEZE) {
                 commands.add(release(merge.source()));
             }

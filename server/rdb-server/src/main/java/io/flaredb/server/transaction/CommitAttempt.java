@@ -19,9 +19,7 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.FailPoint;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
@@ -33,8 +31,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * One attempt to commit a transaction, on the leader of its anchor region.
  *
- * <p>The regions are prepared in parallel, which fails on a held lock, or in key order, so that
- * transactions can wait for each other without deadlock.
+ * <p>The first phase has two protocols: {@link ParallelPrepare}, which fails on a held lock, and
+ * {@link OrderedPrepare}, in which transactions can wait for each other without deadlock.
  *
  * <p>Invariant: the attempt sends an abort to a participant only if the anchor's log shows that it
  * has not committed, or can never contain its commit. It proposes only in the {@link LeaderTenure}
@@ -44,7 +42,18 @@ import org.jspecify.annotations.Nullable;
  * <p>The steps run sequentially, so the fields need no lock.
  */
 final class CommitAttempt {
-    private record PendingVote(Command.Prepare part, CompletableFuture<Vote> vote) {}
+
+    /** How an attempt ends, unless it fails. Only {@link Result} logs a decision. */
+    sealed interface Outcome {}
+
+    /** The result of the transaction. */
+    record Result(CommandResult value) implements Outcome {}
+
+    /** The parallel prepare has failed only because it cannot wait for a lock or change a route. */
+    record NeedsKeyOrder() implements Outcome {}
+
+    /** A reservation has rejected a prepare. */
+    record Reserved() implements Outcome {}
 
     private final UUID id;
     private final CommitPlan plan;
@@ -54,14 +63,8 @@ final class CommitAttempt {
     private final ParticipantClient cluster;
     private final LeaderTenure tenure;
 
-    private final Queue<KeyRange> unprepared = new ArrayDeque<>();
+    private final VoteTally tally;
     private final List<Bytes> participants = new ArrayList<>();
-    private final Map<Bytes, Long> currentVersions = new HashMap<>();
-    private final Map<Bytes, Long> nextVersions = new HashMap<>();
-    private long scanDigest;
-    private boolean matched = true;
-    private boolean needsKeyOrder;
-    private boolean isReserved;
     private Command.@Nullable Decide decision;
 
     CommitAttempt(
@@ -77,55 +80,188 @@ final class CommitAttempt {
         this.preparer = preparer;
         this.cluster = cluster;
         this.tenure = writer.tenure();
+        this.tally = new VoteTally(plan);
     }
 
     /** Runs the first phase and logs the decision. Must be followed by {@link #finish}. */
-    CompletableFuture<CommandResult> decide(boolean tryParallel) {
+    CompletableFuture<Outcome> decide(boolean tryParallel) {
         KeyRange local = tenure.range();
         Command.Prepare part = plan.partIn(local, id, anchor);
         return tenure.peer()
                 .proposer()
                 .barrier()
                 .whenOpen()
-                .thenCompose(unused -> locateAfter(local))
-                .thenRun(tenure::checkIsCurrent) // otherwise the participants would lock in vain
-                .thenCompose(unused ->
-                        tryParallel
-                                        && !unprepared.isEmpty()
-                                        && !tenure.transactions().blocks(Footprint.of(part))
-                                ? prepareInParallel(part)
-                                : prepareAnchor(part, WaitPolicy.HeldLocks.NONE)
-                                        .thenCompose(vote -> onVote(local, part, vote)))
-                .exceptionally(failure -> {
-                    isReserved = Futures.unwrap(failure) instanceof ReservedException;
-                    throw withoutEffect(Futures.unwrap(failure));
-                })
-                .thenCompose(result -> {
-                    FailPoint.TRANSACTION_DECIDING.reached();
-                    decision = new Command.Decide(id, result, participants);
-                    return writer.writeOnce(decision);
-                });
+                .thenCompose(unused -> locateAfter(local, new ArrayDeque<>()))
+                .thenCompose(others -> prepareAll(local, part, others, tryParallel))
+                .exceptionally(CommitAttempt::outcomeOfFailedPrepare)
+                .thenCompose(this::logDecision);
     }
 
     /**
-     * Finds the remaining regions. Loops over cached routes, because recursion could overflow the
-     * stack.
+     * Chooses the protocol. A parallel prepare would fail on a lock that the anchor already has.
      */
-    private CompletableFuture<?> locateAfter(KeyRange region) {
+    private CompletableFuture<Outcome> prepareAll(
+            KeyRange local, Command.Prepare own, Queue<KeyRange> others, boolean tryParallel) {
+        tenure.checkIsCurrent(); // otherwise the participants would lock in vain
+        return tryParallel && !others.isEmpty() && !tenure.transactions().blocks(Footprint.of(own))
+                ? new ParallelPrepare().run(own, others)
+                : new OrderedPrepare(others).run(local, own);
+    }
+
+    private static Outcome outcomeOfFailedPrepare(Throwable failure) {
+        Throwable cause = Futures.unwrap(failure);
+        if (cause instanceof ReservedException) {
+            return new Reserved();
+        }
+        throw withoutEffect(cause);
+    }
+
+    private CompletableFuture<Outcome> logDecision(Outcome prepared) {
+        if (!(prepared instanceof Result(CommandResult result))) {
+            return CompletableFuture.completedFuture(prepared);
+        }
+        FailPoint.TRANSACTION_DECIDING.reached();
+        decision = new Command.Decide(id, result, participants);
+        return writer.writeOnce(decision).thenApply(Result::new);
+    }
+
+    /** Sends all prepares at once. They cannot wait for a lock, because that could deadlock. */
+    private final class ParallelPrepare {
+        private record PendingVote(Command.Prepare part, CompletableFuture<Vote> vote) {}
+
+        private final List<PendingVote> votes = new ArrayList<>();
+
+        /** Waits for all votes, because an abort must not overtake a prepare. */
+        CompletableFuture<Outcome> run(Command.Prepare own, Queue<KeyRange> others) {
+            votes.add(new PendingVote(own, prepareAnchor(own, WaitPolicy.HeldLocks.ANY_KEYS)));
+            for (KeyRange region : others) {
+                Command.Prepare part = plan.partIn(region, id, anchor);
+                votes.add(new PendingVote(part, prepareRemote(region, part, /* parallel= */ true)));
+            }
+            return CompletableFuture.allOf(
+                            votes.stream()
+                                    .map(PendingVote::vote)
+                                    .toArray(CompletableFuture<?>[]::new))
+                    .handle((unused, unused2) -> countAll())
+                    .thenCompose(outcome -> outcome);
+        }
+
+        private CompletableFuture<Outcome> countAll() {
+            List<Throwable> failures = new ArrayList<>();
+            for (PendingVote each : votes) {
+                if (each.vote().isCompletedExceptionally()) {
+                    failures.add(Futures.failureOf(each.vote()));
+                    continue;
+                }
+                CommandResult rejection = tally.count(each.part(), each.vote().join());
+                if (rejection != null) {
+                    return CompletableFuture.completedFuture(new Result(rejection));
+                }
+            }
+            if (failures.isEmpty()) {
+                return resultOfVotes();
+            }
+            Optional<Throwable> lasting =
+                    failures.stream()
+                            .filter(each ->
+                                    Vote.busyReason(each) == null
+                                            && !(each instanceof CrossRegionException))
+                            .findFirst();
+            return lasting.isPresent()
+                    ? CompletableFuture.failedFuture(lasting.get())
+                    : CompletableFuture.completedFuture(new NeedsKeyOrder());
+        }
+    }
+
+    /** Prepares one region after the other in key order, so each prepare may wait for locks. */
+    private final class OrderedPrepare {
+        private final Queue<KeyRange> unprepared;
+
+        OrderedPrepare(Queue<KeyRange> others) {
+            this.unprepared = others;
+        }
+
+        CompletableFuture<Outcome> run(KeyRange local, Command.Prepare own) {
+            return prepareAnchor(own, WaitPolicy.HeldLocks.NONE)
+                    .thenCompose(vote -> onVote(local, own, vote));
+        }
+
+        /** Prepares the next region, or returns the result to decide. */
+        private CompletableFuture<Outcome> onVote(
+                KeyRange region, Command.Prepare part, Vote vote) {
+            CommandResult rejection = tally.count(part, vote);
+            if (rejection != null) {
+                return CompletableFuture.completedFuture(new Result(rejection));
+            }
+            tenure.checkIsCurrent();
+            return prepareAfter(region);
+        }
+
+        private CompletableFuture<Outcome> prepareAfter(KeyRange prepared) {
+            KeyRange region = unprepared.poll();
+            if (region == null) {
+                return resultOfVotes();
+            }
+            Command.Prepare part = plan.partIn(region, id, anchor);
+            return prepareRemote(region, part, /* parallel= */ false)
+                    .handle((vote, failure) ->
+                            failure == null
+                                    ? onVote(region, part, vote)
+                                    : reroute(prepared, region, Futures.unwrap(failure)))
+                    .thenCompose(outcome -> outcome);
+        }
+
+        /**
+         * Divides the remaining keys again if a route was outdated. The prepared regions cannot
+         * split or merge, so their parts stay valid.
+         */
+        private CompletableFuture<Outcome> reroute(
+                KeyRange prepared, KeyRange failed, Throwable failure) {
+            if (!(failure instanceof CrossRegionException)) {
+                return CompletableFuture.failedFuture(failure);
+            }
+            participants.removeLast();
+            unprepared.clear();
+            return locateAfter(prepared, unprepared)
+                    .thenCompose(found ->
+                            failed.equals(found.peek())
+                                    ? CompletableFuture.failedFuture(failure)
+                                    : prepareAfter(prepared));
+        }
+    }
+
+    /**
+     * Adds the remaining regions to {@code found}, and returns it. Loops over cached routes,
+     * because recursion could overflow the stack.
+     */
+    private CompletableFuture<Queue<KeyRange>> locateAfter(KeyRange region, Queue<KeyRange> found) {
         Optional<Bytes> key = plan.firstKeyAfter(region);
         while (key.isPresent()) {
             CompletableFuture<KeyRange> next =
                     cluster.locateAvailable(key.get())
-                            .thenApply(found -> {
-                                unprepared.add(found);
-                                return found;
+                            .thenApply(located -> {
+                                found.add(located);
+                                return located;
                             });
             if (!Futures.hasSucceeded(next)) {
-                return next.thenCompose(this::locateAfter);
+                return next.thenCompose(located -> locateAfter(located, found));
             }
             key = plan.firstKeyAfter(next.join());
         }
-        return plan.isBatch() ? CompletableFuture.completedFuture(null) : cluster.checkOracle();
+        return plan.isBatch()
+                ? CompletableFuture.completedFuture(found)
+                : cluster.checkOracle().thenApply(unused -> found);
+    }
+
+    /** Lists the participant first, so that it receives the abort even if its vote is lost. */
+    private CompletableFuture<Vote> prepareRemote(
+            KeyRange region, Command.Prepare part, boolean parallel) {
+        participants.add(region.startInclusive());
+        return cluster.prepare(region, part, plan.priority(), writer.user(), parallel);
+    }
+
+    private CompletableFuture<Outcome> resultOfVotes() {
+        return tally.result(cluster).thenApply(Result::new);
     }
 
     private CompletableFuture<Vote> prepareAnchor(Command.Prepare part, WaitPolicy.HeldLocks held) {
@@ -135,152 +271,6 @@ final class CommitAttempt {
                         part,
                         writer.with(WaitPolicy.ofCommit(held, plan.priority(), writer.user()))
                                 ::write));
-    }
-
-    /** Waits for all votes, because an abort must not overtake a prepare. */
-    private CompletableFuture<CommandResult> prepareInParallel(Command.Prepare own) {
-        List<PendingVote> votes = new ArrayList<>();
-        votes.add(new PendingVote(own, prepareAnchor(own, WaitPolicy.HeldLocks.ANY_KEYS)));
-        for (KeyRange region : unprepared) {
-            Command.Prepare part = plan.partIn(region, id, anchor);
-            participants.add(region.startInclusive());
-            votes.add(
-                    new PendingVote(
-                            part,
-                            cluster.prepare(
-                                    region,
-                                    part,
-                                    plan.priority(),
-                                    writer.user(),
-                                    /* parallel= */ true)));
-        }
-        return CompletableFuture.allOf(
-                        votes.stream().map(PendingVote::vote).toArray(CompletableFuture<?>[]::new))
-                .handle((unused, unused2) -> true)
-                .thenCompose(unused -> countAll(votes));
-    }
-
-    private CompletableFuture<CommandResult> countAll(List<PendingVote> votes) {
-        List<Throwable> failures = new ArrayList<>();
-        for (PendingVote each : votes) {
-            if (each.vote().isCompletedExceptionally()) {
-                failures.add(Futures.failureOf(each.vote()));
-                continue;
-            }
-            CommandResult rejection = count(each.part(), each.vote().join());
-            if (rejection != null) {
-                return CompletableFuture.completedFuture(rejection);
-            }
-        }
-        if (failures.isEmpty()) {
-            return resultOfVotes();
-        }
-        Optional<Throwable> lasting =
-                failures.stream()
-                        .filter(each ->
-                                Vote.busyReason(each) == null
-                                        && !(each instanceof CrossRegionException))
-                        .findFirst();
-        needsKeyOrder = lasting.isEmpty();
-        return CompletableFuture.failedFuture(lasting.orElse(failures.getFirst()));
-    }
-
-    /**
-     * Returns whether the attempt has failed only because it could not wait for a lock or change a
-     * route.
-     */
-    boolean needsKeyOrder() {
-        return needsKeyOrder;
-    }
-
-    /** Returns whether a reservation has failed the attempt. */
-    boolean isReserved() {
-        return isReserved;
-    }
-
-    /** Prepares the next region, or returns the result to decide. */
-    private CompletableFuture<CommandResult> onVote(
-            KeyRange region, Command.Prepare part, Vote vote) {
-        CommandResult rejection = count(part, vote);
-        if (rejection != null) {
-            return CompletableFuture.completedFuture(rejection);
-        }
-        tenure.checkIsCurrent();
-        return prepareAfter(region);
-    }
-
-    /** Returns the result to decide if this vote alone determines it. */
-    private @Nullable CommandResult count(Command.Prepare part, Vote vote) {
-        FailPoint.TRANSACTION_PREPARED.reached();
-        if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
-            return vote.result();
-        }
-        matched &= prepared.matched();
-        if (!matched && !plan.isBatch()) {
-            return new CommandResult.Aborted();
-        }
-        scanDigest += vote.scanDigest();
-        for (int i = 0; i < prepared.current().size(); i++) {
-            Bytes key = part.batch().steps().get(i).key();
-            currentVersions.put(key, prepared.current().get(i));
-            nextVersions.put(key, prepared.next().get(i));
-        }
-        return null;
-    }
-
-    private CompletableFuture<CommandResult> prepareAfter(KeyRange prepared) {
-        KeyRange region = unprepared.poll();
-        if (region == null) {
-            return resultOfVotes();
-        }
-        Command.Prepare part = plan.partIn(region, id, anchor);
-        participants.add(region.startInclusive());
-        return cluster.prepare(region, part, plan.priority(), writer.user(), /* parallel= */ false)
-                .handle((vote, failure) ->
-                        failure == null
-                                ? onVote(region, part, vote)
-                                : reroute(prepared, region, Futures.unwrap(failure)))
-                .thenCompose(result -> result);
-    }
-
-    /**
-     * Divides the remaining keys again if a route was outdated. The prepared regions cannot split
-     * or merge, so their parts stay valid.
-     */
-    private CompletableFuture<CommandResult> reroute(
-            KeyRange prepared, KeyRange failed, Throwable failure) {
-        if (!(failure instanceof CrossRegionException)) {
-            return CompletableFuture.failedFuture(failure);
-        }
-        participants.removeLast();
-        unprepared.clear();
-        return locateAfter(prepared)
-                .thenCompose(unused ->
-                        failed.equals(unprepared.peek())
-                                ? CompletableFuture.failedFuture(failure)
-                                : prepareAfter(prepared));
-    }
-
-    /**
-     * Runs while all locks are held, so the timestamps of conflicting transactions follow their
-     * order.
-     */
-    private CompletableFuture<CommandResult> resultOfVotes() {
-        if (plan.isBatch()) {
-            return CompletableFuture.completedFuture(
-                    matched
-                            ? new CommandResult.BatchSwapped(inStepOrder(nextVersions))
-                            : new CommandResult.BatchConflict(inStepOrder(currentVersions)));
-        }
-        return scanDigest == plan.scanDigest()
-                ? cluster.timestamp().thenApply(CommandResult.Committed::new)
-                : CompletableFuture.completedFuture(new CommandResult.Aborted());
-    }
-
-    private List<Long> inStepOrder(Map<Bytes, Long> versions) {
-        return plan.steps().stream()
-                .map(step -> Objects.requireNonNull(versions.get(step.key())))
-                .toList();
     }
 
     /** Runs the second phase. {@link TransactionRecovery} completes it after a failure. */
@@ -324,8 +314,6 @@ final class CommitAttempt {
             case RaftOutcomeUnknownException unused ->
                     RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
             case SessionExpiredException unused ->
-                    RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
-            case ReservedException unused ->
                     RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
             default -> new CompletionException(cause);
         };

@@ -201,16 +201,16 @@ public final class TransactionCoordinator implements AutoCloseable {
         CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);
         attempts.add(id);
         return Futures.started(() -> attempt.decide(tryParallel))
-                .<CompletableFuture<?>>handle((result, failure) -> {
+                .<CompletableFuture<?>>handle((ended, failure) -> {
                     attempts.remove(id);
                     CompletableFuture<?> finished = Futures.started(() -> attempt.finish(recovery));
-                    if (attempt.needsKeyOrder()) {
+                    if (ended instanceof CommitAttempt.NeedsKeyOrder) {
                         // With a new ID, because a delayed abort could otherwise release the new
                         // locks.
                         fallbacks.increment();
                         return run(plan, anchor, false, startNanos, outcome);
                     }
-                    if (attempt.isReserved()) {
+                    if (ended instanceof CommitAttempt.Reserved) {
                         return priorityAfterBackoff(plan, startNanos)
                                 .thenCompose(priority ->
                                         run(
@@ -220,10 +220,11 @@ public final class TransactionCoordinator implements AutoCloseable {
                                                 startNanos,
                                                 outcome));
                     }
-                    counterOf(result).increment();
-                    if (failure == null) {
+                    if (ended instanceof CommitAttempt.Result(CommandResult result)) {
+                        counterOf(result).increment();
                         outcome.complete(result);
                     } else {
+                        counterOf(null).increment();
                         outcome.completeExceptionally(failure);
                     }
                     return finished;

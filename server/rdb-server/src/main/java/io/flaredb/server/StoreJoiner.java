@@ -1,0 +1,184 @@
+package io.flaredb.server;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.BootstrapRequest;
+import io.flaredb.proto.pd.BootstrapResponse;
+import io.flaredb.proto.pd.RegisterStoreRequest;
+import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.placement.PdClient;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StoreIdentity;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Joins a store to a cluster: it registers the store, bootstraps a new one, and creates the {@link
+ * StoreRuntime}. It holds the state that joining produces. Thread-safe, except that {@link
+ * StoreNode} must serialize the calls of {@link #join}.
+ */
+final class StoreJoiner {
+    private static final Logger log = LoggerFactory.getLogger(StoreJoiner.class);
+
+    private final StoreNode node;
+    private final StorageEngine engine;
+    private final StoreOptions options;
+
+    /**
+     * Identifies this process to the placement driver, which rejects requests for this store from
+     * any other sender, including a process that uses a copy of the data directory.
+     */
+    final long incarnation;
+
+    private volatile StoreIdentity identity;
+    private volatile StoreIdentity assignedIdentity; // has the IDs from the first registration on
+    private volatile @Nullable StoreRuntime runtime;
+    private volatile @Nullable ClusterClient cluster;
+
+    StoreJoiner(StoreNode node, StorageEngine engine, StoreOptions options, StoreIdentity stored) {
+        this.node = node;
+        this.engine = engine;
+        this.options = options;
+        this.identity = stored;
+        this.assignedIdentity = stored;
+        this.incarnation = options.environment().scheduler().random().nextLong(1, Long.MAX_VALUE);
+    }
+
+    /** Implements {@link StoreNode#join(PdClient, ClusterClient, String)}. */
+    int join(PdClient pd, ClusterClient client, String address, StoreTransport.Factory transport) {
+        // A disk may have been mounted over the directory since the last attempt.
+        engine.checkDirectoryNotReplaced();
+        StoreIdentity stored = identity;
+        RegisterStoreResponse registered = pd.register(registration(address).build());
+        StoreIdentity joined =
+                new StoreIdentity(
+                        ProcessRole.STORE,
+                        stored.uuid(),
+                        registered.getClusterId(),
+                        registered.getStoreId());
+        assignedIdentity = joined;
+        int version = registered.getClusterVersion(); // 0: a rebuilt PD has not determined it yet
+        if (version != 0 && version < ClusterVersion.LATEST) {
+            throw PdException.rejected(
+                    "the cluster version is %d, but this build supports only version %d; run the same build as the other nodes"
+                            .formatted(version, ClusterVersion.LATEST));
+        }
+        node.clusterVersion.raiseTo(version);
+        if (!joined.equals(stored)) {
+            if (stored.storeId() != 0) { // under another ID, the store would delete its replicas
+                throw PdException.rejected(
+                        "the placement driver registered store %s of cluster %s as store %s of cluster %s; check that it is this cluster's placement driver"
+                                .formatted(
+                                        Long.toUnsignedString(stored.storeId()),
+                                        Long.toUnsignedString(stored.clusterId()),
+                                        Long.toUnsignedString(joined.storeId()),
+                                        Long.toUnsignedString(joined.clusterId())));
+            }
+            BootstrapResponse bootstrap = pd.bootstrap(bootstrapRequest(joined));
+            if (!bootstrap.getBootstrapped()) {
+                return Math.max(1, bootstrap.getMissingStores());
+            }
+            for (Region region : bootstrap.getRegionsList()) {
+                // After a split, a replica must start from a snapshot; see ReplicaReconciler.
+                if (region.getEpoch().getVersion() <= 1) {
+                    engine.putRegion(new RegionId(region.getId()), region.toByteArray());
+                }
+            }
+            // A node has no replica count of its own to compare with.
+            if (bootstrap.getRegionsCount() == 0 && !options.pdCandidate()) {
+                warnIfUnderReplicated(pd, joined);
+            }
+            engine.writeIdentity(joined); // last, so that an interrupted join is retried
+            identity = joined;
+        }
+        node.policy.update(joined.clusterId(), registered.getPolicy());
+        node.services.load(joined.storeId(), () -> pd.stores(joined.clusterId()));
+        client.bindTo(joined.clusterId());
+        cluster = client;
+        runtime = new StoreRuntime(node, pd, address, transport);
+        return 0;
+    }
+
+    /**
+     * Checks that the placement driver would accept this store at an address, without registering
+     * it.
+     *
+     * @return the address at which the store is registered now, or an empty string
+     * @throws PdException if it would not, or if it does not respond
+     */
+    String checkRegistration(PdClient pd, String address) {
+        return pd.register(registration(address).setDryRun(true).build()).getRegisteredAddress();
+    }
+
+    RegisterStoreRequest.Builder registration(String address) {
+        StoreIdentity stored = identity;
+        return RegisterStoreRequest.newBuilder()
+                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
+                .setClusterId(stored.clusterId())
+                .setStoreId(stored.storeId())
+                .setAddress(address)
+                .setLogPosition(engine.replicas().durableLogPosition())
+                .setAllowDataLoss(options.allowDataLoss())
+                .putAllLabels(options.labels())
+                .setPdCandidate(options.pdCandidate())
+                .setVersion(ClusterVersion.LOCAL)
+                .setNoReplace(!options.allowReplacement())
+                .setIncarnation(incarnation);
+    }
+
+    private BootstrapRequest bootstrapRequest(StoreIdentity joined) {
+        BootstrapRequest.Builder request =
+                BootstrapRequest.newBuilder()
+                        .setClusterId(joined.clusterId())
+                        .setStoreId(joined.storeId())
+                        .setIncarnation(incarnation)
+                        .setReplicas(options.initialRegions().replicas());
+        for (Bytes key : options.initialRegions().splitKeys()) {
+            request.addSplitKeys(ByteStrings.toProto(key));
+        }
+        return request.build();
+    }
+
+    /** Warns if the first store bootstrapped the cluster with a lower replica count. */
+    private void warnIfUnderReplicated(PdClient pd, StoreIdentity joined) {
+        int requested = options.initialRegions().replicas();
+        int actual =
+                pd.region(joined.clusterId(), Bytes.EMPTY)
+                        .map(Region::getPeersCount)
+                        .orElse(requested);
+        if (actual < requested) {
+            log.warn(
+                    "the cluster was bootstrapped with {} replicas per region instead"
+                            + " of {}; raise the number with config set replicas",
+                    actual,
+                    requested);
+        }
+    }
+
+    StoreIdentity identity() {
+        return identity;
+    }
+
+    StoreIdentity assignedIdentity() {
+        return assignedIdentity;
+    }
+
+    /** Returns null until the store has joined. */
+    @Nullable StoreRuntime runtime() {
+        return runtime;
+    }
+
+    /** Returns null until the store has joined. */
+    @Nullable ClusterClient cluster() {
+        return cluster;
+    }
+}
