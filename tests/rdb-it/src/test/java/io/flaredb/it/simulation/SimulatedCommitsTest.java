@@ -204,7 +204,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                                     .handler()
                                     .executeAsNode(KvMethod.CAS_GET, request.build());
 
-                    assertThatThrownBy(() -> complete(late)).hasMessageContaining("SERVER_IS_BUSY");
+                    assertThatThrownBy(() -> complete(late)).hasMessageContaining("[key_reserved]");
                 });
     }
 
