@@ -46,7 +46,7 @@ final class TokenCommand extends CommandGroup {
         @Option(
                 names = "--ttl",
                 description =
-                        "The token's lifetime, from 1s to 3650d. Units: s, m, h, d. Default: the token does not expire.")
+                        "The token's lifetime, from 1s to 3650d. Units: ms, s, m, h, d. Default: the token does not expire.")
         private @Nullable Duration ttl;
 
         @Override

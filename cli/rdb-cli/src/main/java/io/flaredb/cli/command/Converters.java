@@ -1,5 +1,6 @@
 package io.flaredb.cli.command;
 
+import com.google.common.base.Preconditions;
 import com.google.common.primitives.Primitives;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.Output;
@@ -151,6 +152,7 @@ public final class Converters {
             return Duration.ZERO;
         }
         boolean hasDays = max.endsWith("d");
+        Preconditions.checkState(!durationOf(min).isNegative(), "bad minimum: %s", min);
         Duration value = durationOf(text);
         if (value.compareTo(durationOf(min)) >= 0
                 && value.compareTo(durationOf(max)) <= 0
@@ -184,6 +186,7 @@ public final class Converters {
         if (text.equals("0") && !zero.isEmpty()) {
             return 0;
         }
+        Preconditions.checkState(bytesOf(min) >= 0, "bad minimum: %s", min);
         long bytes = bytesOf(text);
         if (bytes >= bytesOf(min) && bytes <= bytesOf(max)) {
             return bytes;

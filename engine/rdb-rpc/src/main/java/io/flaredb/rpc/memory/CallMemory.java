@@ -1,5 +1,8 @@
 package io.flaredb.rpc.memory;
 
+import static io.flaredb.bytes.internal.RejectionReason.CALL_MEMORY;
+import static io.flaredb.bytes.internal.RejectionReason.MESSAGE_MEMORY;
+
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
@@ -9,6 +12,7 @@ import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import java.util.Objects;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +50,8 @@ final class CallMemory implements InboundCall {
 
     static final String RETRY_DELAY_MILLIS = "20";
 
+    private static final Throwable COUNTED = new RejectedExecutionException();
+
     record Limits(
             FairMemoryPool calls,
             FairMemoryPool messages,
@@ -54,19 +60,21 @@ final class CallMemory implements InboundCall {
             int streamWindowBytes,
             boolean isAnonymous,
             Consumer<RejectionReason> onRejection) {
-        /** Counts a rejection, and returns its status. */
-        Status tooManyCalls() {
-            return overloaded(calls, "open calls", RejectionReason.CALL_MEMORY);
+        /** Counts the rejection of a request that has had no effect, and returns its status. */
+        Status reject(RejectionReason reason) {
+            onRejection.accept(reason);
+            // The cause tells the service's port that the rejection has been counted.
+            return Status.RESOURCE_EXHAUSTED.withDescription(describe(reason)).withCause(COUNTED);
         }
 
-        private Status overloaded(FairMemoryPool pool, String content, RejectionReason reason) {
-            onRejection.accept(reason);
-            return Status.RESOURCE_EXHAUSTED.withDescription(
-                    reason.message(
-                            "server is overloaded: %s exceed the limit of %d bytes"
-                                    .formatted(
-                                            isAnonymous ? "calls without credentials" : content,
-                                            pool.maxBytes())));
+        private String describe(RejectionReason reason) {
+            boolean isCalls = reason == CALL_MEMORY;
+            String content = isCalls ? "open calls" : "buffered requests";
+            return reason.message(
+                    "server is overloaded: %s exceed the limit of %d bytes"
+                            .formatted(
+                                    isAnonymous ? "calls without credentials" : content,
+                                    (isCalls ? calls : messages).maxBytes()));
         }
     }
 
@@ -168,10 +176,9 @@ final class CallMemory implements InboundCall {
         this.limits = limits;
         this.transport = transport;
         this.prefixes = new MessagePrefixReader(limits.maxMessageBytes());
-        this.call =
-                limits.calls().newReservation(caller, channel, () -> fail(limits.tooManyCalls()));
+        this.call = limits.calls().newReservation(caller, channel, () -> fail(CALL_MEMORY));
         this.messages =
-                limits.messages().newReservation(caller, channel, () -> fail(tooManyMessages()));
+                limits.messages().newReservation(caller, channel, () -> fail(MESSAGE_MEMORY));
     }
 
     static Metadata retryPushback() {
@@ -205,7 +212,7 @@ final class CallMemory implements InboundCall {
         }
         heldBytes += announcedBytes;
         if (heldBytes > SMALL_BYTES && !tryReserveOrPause(isLast)) {
-            fail(tooManyMessages());
+            fail(MESSAGE_MEMORY);
             return false;
         }
         return !isLast || !type.clientSendsOneMessage() || isFinished || tryExecute();
@@ -245,8 +252,7 @@ final class CallMemory implements InboundCall {
     private boolean tryPauseUpload() {
         isCounted = true;
         Reservation start =
-                limits.pausedUploads()
-                        .newReservation(caller, channel, () -> fail(tooManyMessages()));
+                limits.pausedUploads().newReservation(caller, channel, () -> fail(MESSAGE_MEMORY));
         state = new State.Paused(start, System.nanoTime());
         if (!start.tryResize(INITIAL_WINDOW_BYTES)) {
             return false;
@@ -266,7 +272,7 @@ final class CallMemory implements InboundCall {
         long waitedNanos = System.nanoTime() - paused.sinceNanos();
         long maxPauseNanos = Objects.requireNonNull(admission).maxPauseNanos();
         if (waitedNanos > maxPauseNanos) {
-            fail(tooManyMessages());
+            fail(MESSAGE_MEMORY);
         } else if (isFirst && tryStartUpload(waitedNanos < maxPauseNanos / 2)) {
             endWait();
             return true;
@@ -333,7 +339,7 @@ final class CallMemory implements InboundCall {
         // A small request counts with the call, so that large requests evict no watches.
         if (heldBytes <= SMALL_BYTES) {
             if (callBytes > 0 && !tryReserveCall(callBytes + heldBytes)) {
-                fail(limits.tooManyCalls());
+                fail(CALL_MEMORY);
                 return false;
             }
             heldBytes = 0;
@@ -360,7 +366,7 @@ final class CallMemory implements InboundCall {
         if (state instanceof State.Paused paused
                 ? !paused.start().tryResize(Math.max(INITIAL_WINDOW_BYTES, fragmentBytes))
                 : !tryReserveMessages()) {
-            fail(tooManyMessages());
+            fail(MESSAGE_MEMORY);
         } else {
             messages.onReceived(frameBytes);
         }
@@ -392,7 +398,7 @@ final class CallMemory implements InboundCall {
         retainedBytes = deliveredBytes + decodedBytes;
         heldBytes += retainedBytes;
         if (!tryReserveMessages()) { // gRPC is delivering the message now
-            channel.eventLoop().execute(() -> fail(tooManyMessages()));
+            channel.eventLoop().execute(() -> fail(MESSAGE_MEMORY));
         }
     }
 
@@ -408,7 +414,7 @@ final class CallMemory implements InboundCall {
             heldBytes += decodedBytes;
             if ((isComplete() && type == MethodType.UNARY && !messages.tryPin())
                     || !tryReserveMessages()) {
-                throw tooManyMessages().asRuntimeException(retryPushback());
+                throw limits.reject(MESSAGE_MEMORY).asRuntimeException(retryPushback());
             }
         }
     }
@@ -435,17 +441,12 @@ final class CallMemory implements InboundCall {
         return isSingle && heldBytes > SMALL_BYTES ? maxBytes + maxBytes / 2 : 2 * maxBytes;
     }
 
-    private Status tooManyMessages() {
-        return limits.overloaded(
-                limits.messages(), "buffered requests", RejectionReason.MESSAGE_MEMORY);
-    }
-
-    private void fail(Status status) {
+    private void fail(RejectionReason reason) {
         // RESOURCE_EXHAUSTED would claim that the request had no effect.
         if (state instanceof State.Executing && type == MethodType.UNARY) {
-            transport.fail(Status.CANCELLED.withDescription(status.getDescription()), false);
+            transport.fail(Status.CANCELLED.withDescription(limits.describe(reason)), false);
         } else { // earlier requests of a stream may have been applied
-            transport.fail(status, type.clientSendsOneMessage());
+            transport.fail(limits.reject(reason), type.clientSendsOneMessage());
         }
     }
 

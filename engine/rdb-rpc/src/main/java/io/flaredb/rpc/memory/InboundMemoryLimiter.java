@@ -220,7 +220,7 @@ public final class InboundMemoryLimiter {
             CallMemory.Limits limits = limitsOf(caller, method);
             CallMemory memory = guard.tryAdmit(caller, method.getType(), limits);
             if (memory == null) {
-                call.close(limits.tooManyCalls(), CallMemory.retryPushback());
+                call.close(limits.reject(RejectionReason.CALL_MEMORY), CallMemory.retryPushback());
                 return new ServerCall.Listener<>() {};
             }
             TRACER.get().memory = memory;

@@ -76,8 +76,11 @@ public enum HeapBudget {
     /** The transactions that a store coordinates. */
     TRANSACTIONS(128, 0, 64),
 
-    /** Requests that wait for the locks of transactions or for a large write. */
+    /** Requests that wait for the locks of transactions. */
     LOCK_WAITS(128, 0, 32),
+
+    /** Requests that wait for a large write of the etcd API. */
+    LARGE_WRITE_WAITS(128, 0, 32),
 
     /** The newest changes of watched regions. */
     HISTORY_CACHE(64, 0, 32),

@@ -70,6 +70,7 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                         }
                     }
                 };
+        region.largeWrites().setPending(false); // a removed observer may have reported once more
         region.stateMachine().addExpiryObserver(observer);
         return () -> {
             region.stateMachine().removeExpiryObserver(observer);

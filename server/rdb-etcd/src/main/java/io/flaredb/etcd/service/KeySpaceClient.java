@@ -389,7 +389,7 @@ public final class KeySpaceClient {
 
         @Override
         public void fail(RequestFailure failure) {
-            EtcdException error = new EtcdException(statusOf(failure));
+            EtcdException error = new EtcdException(statusOf(failure).withCause(failure.cause()));
             // After UNAVAILABLE, a write has had no effect.
             if (failure.code() != RequestFailure.Code.UNAVAILABLE
                     || context.remainingTime() != null
@@ -448,8 +448,7 @@ public final class KeySpaceClient {
             case UNAVAILABLE ->
                     (knowsLeader() ? EtcdError.TIMED_OUT : EtcdError.NO_LEADER).status();
             case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();
-            case RESOURCE_EXHAUSTED ->
-                    EtcdError.TOO_MANY_REQUESTS.status().withCause(failure.cause());
+            case RESOURCE_EXHAUSTED -> EtcdError.TOO_MANY_REQUESTS.status();
             case FAILED_PRECONDITION ->
                     failure.isNotWritable()
                             ? EtcdError.NO_SPACE.status()

@@ -103,7 +103,8 @@ public final class MemoryBudget {
         int sixteenths =
                 isUrgent ? 16 : requestBytes < CongestionWindow.MIN_REQUEST_BYTES ? 15 : 14;
         long limitBytes = Math.ceilDiv(maxBytes * sixteenths, 16);
-        long bytes = Math.min(requestBytes + REQUEST_OVERHEAD_BYTES, userShareOf(limitBytes));
+        long bytes =
+                Math.min(requestBytes + REQUEST_OVERHEAD_BYTES, Math.ceilDiv(limitBytes * 5, 8));
         Reservation reservation = new Reservation(user);
         return reservation.tryAdd(bytes, limitBytes) ? reservation : null;
     }

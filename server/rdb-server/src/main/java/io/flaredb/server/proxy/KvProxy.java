@@ -13,6 +13,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -134,10 +135,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
         PageAllowance page =
-                new PageAllowance(
-                        budget.newReservation(context.caller().userName()),
-                        deadline,
-                        maxResponseBytes);
+                new PageAllowance(budget, context.caller().userName(), deadline, maxResponseBytes);
         RegionContext user = userOf(context.caller());
         CompletableFuture<R> outcome =
                 local == null || deadline.isExpired()
@@ -170,7 +168,10 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     /** Returns the failure of a request for which {@link #tryReserve} has found no memory. */
     RequestFailure rejection() {
         return closed
-                ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
+                ? noEffect(
+                        Code.UNAVAILABLE,
+                        SHUTTING_DOWN,
+                        new BlockedException(RejectionReason.SHUTTING_DOWN))
                 : RequestFailure.rejected(RejectionReason.FORWARDING_MEMORY);
     }
 
@@ -205,7 +206,10 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                                                 ? CompletableFuture.failedFuture(
                                                         new UnavailableException(
                                                                 RejectionReason.RESPONSE_MEMORY
-                                                                        .message()))
+                                                                        .message(),
+                                                                new BlockedException(
+                                                                        RejectionReason
+                                                                                .RESPONSE_MEMORY)))
                                                 : repeatUntilSendable(
                                                         read.get(), context, deadline, read)));
     }

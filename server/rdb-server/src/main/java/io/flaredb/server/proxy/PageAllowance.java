@@ -3,6 +3,7 @@ package io.flaredb.server.proxy;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.server.admission.MemoryBudget;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Limits the time and memory that one scan, count or batch get uses to fill its page from several
@@ -11,12 +12,15 @@ import io.flaredb.server.admission.MemoryBudget;
  * <p>The steps of a read run sequentially, so the fields need no lock.
  */
 final class PageAllowance implements ClusterClient.PageLimit {
-    private final MemoryBudget.Reservation memory;
+    private final MemoryBudget budget;
+    private final String user;
     private final Deadline deadline;
     private final int maxBytes;
+    private MemoryBudget.@Nullable Reservation held;
 
-    PageAllowance(MemoryBudget.Reservation memory, Deadline deadline, int maxBytes) {
-        this.memory = memory;
+    PageAllowance(MemoryBudget budget, String user, Deadline deadline, int maxBytes) {
+        this.budget = budget;
+        this.user = user;
         this.deadline = deadline;
         this.maxBytes = maxBytes;
     }
@@ -29,13 +33,18 @@ final class PageAllowance implements ClusterClient.PageLimit {
     /** A read may not continue after half of its timeout. */
     @Override
     public boolean tryContinue(long heldBytes) {
-        memory.close();
-        return deadline.remainingNanos() >= deadline.timeoutNanos() / 2
-                && (heldBytes == 0 || memory.tryAdd(heldBytes));
+        release();
+        if (deadline.remainingNanos() < deadline.timeoutNanos() / 2) {
+            return false;
+        }
+        held = heldBytes == 0 ? null : budget.tryReserveRequest(user, heldBytes, false);
+        return heldBytes == 0 || held != null;
     }
 
     /** Returns the reserved memory to the budget. */
     void release() {
-        memory.close();
+        if (held != null) {
+            held.close();
+        }
     }
 }

@@ -76,7 +76,7 @@ final class WriteHandler {
                 write.scope(),
                 request,
                 tenure ->
-                        reservationId == 0
+                        reservationId == 0 || write.command() instanceof Command.Extension
                                 ? submit(tenure, write, WaitPolicy.DEFAULT, owner, request)
                                 : lockWaits.writeReserved(
                                         tenure.transactions(),

@@ -1,5 +1,6 @@
 package io.flaredb.server.traffic;
 
+import com.google.common.base.Throwables;
 import com.google.common.collect.Maps;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
@@ -41,15 +42,21 @@ public final class RequestErrors {
     }
 
     /**
-     * Records the status with which a request has ended. The cause of a rejection has its reason.
+     * Records the status with which a request has ended. A rejection is counted here if it has no
+     * cause or a {@link BlockedException}. Any other cause comes from a limit that has counted it.
      */
     public void record(Status status) {
+        Throwable cause = status.getCause();
+        if (cause != null && Throwables.getRootCause(cause) instanceof BlockedException blocked) {
+            reject(blocked.reason());
+            return;
+        }
         switch (status.getCode()) {
-            case RESOURCE_EXHAUSTED ->
-                    reject(
-                            status.getCause() instanceof BlockedException blocked
-                                    ? blocked.reason()
-                                    : RejectionReason.LIMIT_EXCEEDED);
+            case RESOURCE_EXHAUSTED -> {
+                if (cause == null) {
+                    reject(RejectionReason.LIMIT_EXCEEDED);
+                }
+            }
             case UNAVAILABLE, DEADLINE_EXCEEDED, UNKNOWN, INTERNAL, DATA_LOSS -> failed.increment();
             default -> {}
         }

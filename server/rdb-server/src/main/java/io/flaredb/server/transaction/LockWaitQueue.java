@@ -52,6 +52,9 @@ public final class LockWaitQueue {
     private final MemoryBudget writerReservations;
     private final MemoryBudget readerReservations;
 
+    /** Separate, so that a large write delays no request for another region. */
+    private final MemoryBudget largeWriteBudget = new MemoryBudget(HeapBudget.LARGE_WRITE_WAITS);
+
     private final FinishBatcher finishes;
     private final Duration maxWait;
     private final Timer waitTime;
@@ -218,7 +221,7 @@ public final class LockWaitQueue {
     }
 
     /**
-     * Describes a request that waits for a large write, within the same memory and time.
+     * Describes a request that waits for a large write, for as long as others wait for a lock.
      *
      * @param timeout the time for which the caller waits, or null if it has set no limit
      */
@@ -231,7 +234,7 @@ public final class LockWaitQueue {
                                 maxWait,
                                 timeout.minus(
                                         timeout.dividedBy(LockWaiter.TIMEOUT_MARGIN_DIVISOR)));
-        return new LargeWriteWaitList.Request(budget, user, sizeBytes, limit);
+        return new LargeWriteWaitList.Request(largeWriteBudget, user, sizeBytes, limit);
     }
 
     /** Begins a read with priority. Without the write permission, its reservations are shared. */

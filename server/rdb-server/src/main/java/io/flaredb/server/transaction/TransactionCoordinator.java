@@ -6,6 +6,7 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ServerIsBusy;
 import io.flaredb.proto.kv.TxnPrepareResponse;
@@ -54,7 +55,12 @@ public final class TransactionCoordinator implements AutoCloseable {
     private final ControlLoop loop;
     private final ScheduledExecutorService thread;
 
-    private final MemoryBudget budget = new MemoryBudget(HeapBudget.TRANSACTIONS);
+    // Separate, because a large transaction needs most of its budget, and would otherwise both wait
+    // for the small ones and displace them.
+    private final MemoryBudget smallBudget =
+            new MemoryBudget(HeapBudget.TRANSACTIONS, HeapBudget.TRANSACTIONS.bytes() / 2);
+    private final MemoryBudget largeBudget =
+            new MemoryBudget(HeapBudget.TRANSACTIONS, HeapBudget.TRANSACTIONS.bytes() / 2);
 
     private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
     private final Map<RegionRequest, CompletableFuture<CommandResult>> outcomes =
@@ -166,6 +172,8 @@ public final class TransactionCoordinator implements AutoCloseable {
     private CompletableFuture<CommandResult> attempt(
             CommitPlan plan, int sizeBytes, RegionWriter anchor) {
         int retainedBytes = sizeBytes + plan.steps().size() * STEP_OVERHEAD_BYTES;
+        MemoryBudget budget =
+                retainedBytes < CongestionWindow.LARGE_BYTES ? smallBudget : largeBudget;
         var reserved = budget.tryReserveRequest(anchor.user(), retainedBytes, false);
         if (reserved == null) {
             throw RegionErrors.serverIsBusy(RejectionReason.TRANSACTION_MEMORY);

@@ -45,7 +45,7 @@ class MemoryBudgetTest {
 
     @Test
     void admitsOneRequestThatExceedsTheBudgetAndStillServesItsUsersRenewals() {
-        assertThat(requests.tryReserveRequest("b", 10, false)).isNotNull();
+        assertThat(requests.tryReserveRequest("a", 10, false)).isNotNull();
 
         assertThat(requests.tryReserveRequest("a", 16 << 20, false)).isNotNull();
         assertThat(requests.tryReserveRequest("c", 16 << 20, false)).isNull();

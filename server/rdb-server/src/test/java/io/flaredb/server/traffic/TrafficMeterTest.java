@@ -57,7 +57,8 @@ class TrafficMeterTest {
                         Status.PERMISSION_DENIED,
                         Status.UNAVAILABLE,
                         Status.RESOURCE_EXHAUSTED,
-                        Status.RESOURCE_EXHAUSTED.withCause(
+                        Status.RESOURCE_EXHAUSTED.withCause(new IllegalStateException("counted")),
+                        Status.UNAVAILABLE.withCause(
                                 new BlockedException(RejectionReason.WAIT_MEMORY)))
                 .forEach(errors::record);
         errors.reject(RegionErrors.serverIsBusy(RejectionReason.KEY_LOCKED).error());

@@ -37,7 +37,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
-/** Implements {@link Cluster}. Most changes need a remote calls.backend(). Thread-safe. */
+/** Implements {@link Cluster}. Most changes need a remote backend. Thread-safe. */
 public record ClusterAdmin(AdminCalls calls) implements Cluster {
 
     @Override

@@ -231,7 +231,6 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void join() {
-
         LockQueue queue = manager.queue(keys);
         LockKeys.Waiter last = queue != null && queue.showsFront() ? queue.lastWaiter() : null;
         if (last != null && timeoutNanos >= MIN_NANOS_TO_TRUST_VIEW) {
@@ -261,7 +260,6 @@ final class LockRequest implements LockManager.Contender {
                 manager.cas.put(keys.name(), 0, newValue(), attachment()),
                 outcome -> {
                     if (outcome instanceof CasResult.Swapped created) {
-
                         acquired(created.version());
                     } else {
                         enqueueAfter(0);
@@ -285,7 +283,6 @@ final class LockRequest implements LockManager.Contender {
                 manager.cas.put(key, waiterValue, attachment()),
                 version -> {
                     waiterVersion = version;
-
                     joiningNanos = 0;
                 });
     }

@@ -23,11 +23,14 @@ import org.jspecify.annotations.Nullable;
  * Assigns request IDs to writes and retries them until a response arrives. Every attempt carries
  * the same ID, even after a leader change. The region therefore applies the write at most once and
  * responds to a duplicate with the original result. Thread-safe.
+ *
+ * @param retry repeats the writes. The sender's own loop repeats the lookups of unknown outcomes.
  */
-record IdempotentWriter(RegionRequestSender leaderSender, RegionSessions sessions) {
+record IdempotentWriter(
+        RegionRequestSender leaderSender, RetryLoop retry, RegionSessions sessions) {
     /** Creates a writer that shares no session with another. */
     IdempotentWriter(RegionRequestSender leaderSender) {
-        this(leaderSender, new RegionSessions(System::currentTimeMillis));
+        this(leaderSender, leaderSender.retry(), new RegionSessions(System::currentTimeMillis));
     }
 
     /**
@@ -38,7 +41,7 @@ record IdempotentWriter(RegionRequestSender leaderSender, RegionSessions session
     <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
             KvWrite<Q, R, T> write, @Nullable RequestId callerId, Deadline deadline) {
         InFlightWrite<Q, R, T> inFlight = new InFlightWrite<>(write, callerId, deadline);
-        return leaderSender.retry().run(deadline, inFlight::attempt, inFlight);
+        return retry.run(deadline, inFlight::attempt, inFlight);
     }
 
     /** The state of one write. Its attempts start sequentially, so the fields need no lock. */

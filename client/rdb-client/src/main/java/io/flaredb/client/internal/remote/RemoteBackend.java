@@ -123,13 +123,11 @@ public final class RemoteBackend implements Backend {
         RegionRequestSender coordinationRegions =
                 new RegionRequestSender(
                         locator, coordinationStores, renewalRetry, /* staleReads= */ false);
-        var coordinationWrites =
-                new RegionRequestSender(
-                        locator, coordinationStores, retry, /* staleReads= */ false);
+
         this.coordinationKv =
                 new RemoteKvSender(
                         coordinationRegions,
-                        new IdempotentWriter(coordinationWrites, kv.writer().sessions()),
+                        new IdempotentWriter(coordinationRegions, retry, kv.writer().sessions()),
                         null);
         this.lockWatches =
                 new RemoteWatchTransport(

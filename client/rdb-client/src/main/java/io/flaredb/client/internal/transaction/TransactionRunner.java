@@ -171,9 +171,8 @@ public record TransactionRunner(
                         }
                         Throwable cause = Futures.unwrap(error);
                         if (cause instanceof FlareDbException unverified) {
-                            cause = unverified.withCallerStack(); // a copy, because requests can
-                            // share a
-                            // failure
+                            // A copy, because requests can share a failure.
+                            cause = unverified.withCallerStack();
                             cause.addSuppressed(failure);
                         }
                         throw new CompletionException(cause);

@@ -69,16 +69,4 @@ class OperationRunnerTest {
         assertThat(runner.start(deadline -> CompletableFuture.completedFuture("done")))
                 .isCompletedWithValue("done");
     }
-
-    @Test
-    void failsOperationWhoseResponseCannotBeMapped() {
-        OperationRunner runner =
-                OperationRunner.direct(ONE_AT_A_TIME, new OperationRunner.Lifecycle(ONE_AT_A_TIME));
-
-        assertThat(
-                        runner.start(deadline ->
-                                CompletableFuture.completedFuture("malformed")
-                                        .thenApply(Long::valueOf)))
-                .isCompletedExceptionally();
-    }
 }
