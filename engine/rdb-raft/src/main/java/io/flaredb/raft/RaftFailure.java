@@ -9,7 +9,6 @@ public abstract sealed class RaftFailure extends RuntimeException
                 NotCaughtUpException,
                 RaftOutcomeUnknownException,
                 ClosedException {
-
     RaftFailure(String message, @Nullable Throwable cause) {
         // No stack trace: these failures are expected, and frequent while a group has no leader.
         super(message, cause, false, false);

@@ -97,14 +97,16 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
         } else if (request instanceof CreateTokenRequest token) {
             return (R)
                     PolicyAdmin.describeCreatedToken(
-                            driver.policyAdmin().change(token), token.getTokenId());
+                            driver.policyAdmin().change(token, token.getRequestId(), ""),
+                            token.getTokenId());
         } else if (request instanceof SetRegionSettingRequest setting) {
             if (!setting.hasProtectPrefix() && !setting.hasUnprotectPrefix()) {
                 throw requiresCluster("neither splits nor merges by itself");
             }
             driver.setRegionSetting(setting);
         } else if (AuthGrpc.SERVICE_NAME.equals(method.getServiceName())) {
-            driver.policyAdmin().change((Message) request);
+            long requestId = PolicyAdmin.longField(method, "request_id").applyAsLong(request);
+            driver.policyAdmin().change((Message) request, requestId, "");
         } else {
             throw requiresCluster("has one replica per region");
         }

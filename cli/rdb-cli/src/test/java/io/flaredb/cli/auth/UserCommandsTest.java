@@ -188,7 +188,7 @@ class UserCommandsTest {
         pd.node()
                 .leader()
                 .policyAdmin()
-                .change(DeleteUserRequest.newBuilder().setUser("alice").build());
+                .change(DeleteUserRequest.newBuilder().setUser("alice").build(), 0, "");
         await().atMost(InProcessDaemon.DEADLINE)
                 .untilAsserted(() ->
                         assertThatThrownBy(() -> userAtStore(token))

@@ -28,17 +28,27 @@ public sealed interface Command {
     /** Returns false if this command only deletes or checks keys, which a full disk permits. */
     default boolean addsData() {
         return switch (this) {
-            case SingleKey single -> single instanceof CasWrite || single instanceof RawPut;
-            case RangeCommand deletion -> false;
-            case RawPutAll puts -> true;
+            case RawPut unused -> true;
+            case RawPutAll unused -> true;
+            case CasWrite unused -> true;
+            case GrantLease unused -> true;
+            case Prepare prepare -> prepare.batch().addsData();
             case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
             case Restore restore ->
                     restore.step() instanceof RestoreStep.Load
                             || restore.step() instanceof RestoreStep.LoadExtensions;
             case Extension extension -> extension.kind() == Extension.Kind.WRITE;
-            case LeaseCommand lease -> lease instanceof GrantLease;
-            case TransactionCommand command ->
-                    command instanceof Prepare prepare && prepare.batch().addsData();
+            case RawDelete unused -> false;
+            case RawDeleteRange unused -> false;
+            case CompareAndDelete unused -> false;
+            case CasDelete unused -> false;
+            case CasDeleteRange unused -> false;
+            case RenewLeases unused -> false;
+            case RevokeLease unused -> false;
+            case ExpireLeases unused -> false;
+            case Decide unused -> false;
+            case Finish unused -> false;
+            case DeleteCommitRecords unused -> false;
             case RejectEndedLease unused -> false;
         };
     }
@@ -68,7 +78,9 @@ public sealed interface Command {
             case Extension extension -> List.of(extension.namespace().prefix());
             case RangeCommand unused -> List.of();
             case RejectEndedLease unused -> List.of();
-            case TransactionCommand afterPrepare -> List.of();
+            case Decide unused -> List.of();
+            case Finish unused -> List.of();
+            case DeleteCommitRecords unused -> List.of();
         };
     }
 
@@ -91,8 +103,11 @@ public sealed interface Command {
                 : KeyRange.ALL;
     }
 
-    /** A command that names CAS keys, so that the locks of transactions apply to it. */
-    sealed interface CasAccess extends Command {}
+    /**
+     * A command that is not a client's access to CAS keys. The locks of transactions do not apply
+     * to it, and an unsafe recovery renews no versions for it.
+     */
+    sealed interface NonCas extends Command {}
 
     /** A command that accesses one key. */
     sealed interface SingleKey extends Command {
@@ -120,8 +135,7 @@ public sealed interface Command {
     }
 
     /** A write that gives one CAS key a new version. */
-    sealed interface CasWrite extends SingleKey, CasAccess {
-
+    sealed interface CasWrite extends SingleKey {
         ExpiryChange expiry();
 
         @Override
@@ -143,16 +157,16 @@ public sealed interface Command {
     }
 
     /** Writes a raw key. The result is {@link CommandResult.Written}. */
-    record RawPut(Bytes key, Bytes value) implements SingleKey {}
+    record RawPut(Bytes key, Bytes value) implements SingleKey, NonCas {}
 
     /** Deletes a raw key if it exists. The result is {@link CommandResult.Written}. */
-    record RawDelete(Bytes key) implements SingleKey {}
+    record RawDelete(Bytes key) implements SingleKey, NonCas {}
 
     /**
      * Writes raw keys atomically. If a key occurs twice, its last value wins. The result is {@link
      * CommandResult.Written}.
      */
-    record RawPutAll(List<RawEntry> entries) implements Command {
+    record RawPutAll(List<RawEntry> entries) implements NonCas {
         public RawPutAll {
             entries = List.copyOf(entries);
         }
@@ -163,7 +177,7 @@ public sealed interface Command {
      *
      * @param range must lie within the region
      */
-    record RawDeleteRange(KeyRange range) implements RangeCommand {}
+    record RawDeleteRange(KeyRange range) implements RangeCommand, NonCas {}
 
     /**
      * Writes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
@@ -189,13 +203,13 @@ public sealed interface Command {
      * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
      * with version 0, or {@link CommandResult.Conflict}.
      */
-    record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey, CasAccess {}
+    record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey {}
 
     /**
      * Deletes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
      * version 0, or {@link CommandResult.Conflict} if the key is absent.
      */
-    record CasDelete(Bytes key) implements SingleKey, CasAccess {}
+    record CasDelete(Bytes key) implements SingleKey {}
 
     /**
      * Writes a CAS key's current value with another expiry. The result is {@link
@@ -210,7 +224,7 @@ public sealed interface Command {
      *
      * @param steps must have distinct keys
      */
-    record CasBatch(List<CasStep> steps) implements CasAccess {
+    record CasBatch(List<CasStep> steps) implements Command {
         public CasBatch {
             steps = List.copyOf(steps);
         }
@@ -243,7 +257,7 @@ public sealed interface Command {
      *
      * @param range must lie within the region
      */
-    record CasDeleteRange(KeyRange range) implements RangeCommand, CasAccess {}
+    record CasDeleteRange(KeyRange range) implements RangeCommand {}
 
     /**
      * Takes the place of a write that names a lease that has ended. It changes nothing, and its
@@ -251,7 +265,7 @@ public sealed interface Command {
      * retry of an applied write returns the first result, and a delayed duplicate of a rejected
      * write is rejected too.
      */
-    record RejectEndedLease(Bytes leaseId) implements Command {
+    record RejectEndedLease(Bytes leaseId) implements NonCas {
         public RejectEndedLease {
             KeyExpiry.Attached.checkLeaseId(leaseId);
         }
@@ -273,7 +287,7 @@ public sealed interface Command {
      */
     record Prepare(
             UUID id, Bytes anchor, CasBatch batch, List<KeyRange> ranges, boolean reportsVersions)
-            implements TransactionCommand, CasAccess {
+            implements TransactionCommand {
         public Prepare {
             ranges = List.copyOf(ranges);
         }
@@ -303,7 +317,7 @@ public sealed interface Command {
      * @param participants a key of each other region that has prepared
      */
     record Decide(UUID id, CommandResult result, List<Bytes> participants)
-            implements TransactionCommand {
+            implements TransactionCommand, NonCas {
         public Decide {
             participants = List.copyOf(participants);
         }
@@ -318,20 +332,20 @@ public sealed interface Command {
      * Applies or discards a transaction's intents, and releases its locks. Idempotent. The result
      * is {@link CommandResult.Written}.
      */
-    record Finish(UUID id, boolean commit) implements TransactionCommand {}
+    record Finish(UUID id, boolean commit) implements TransactionCommand, NonCas {}
 
     /**
      * Deletes the commit records of transactions that all participants have finished. The result is
      * {@link CommandResult.Written}.
      */
-    record DeleteCommitRecords(List<UUID> ids) implements TransactionCommand {
+    record DeleteCommitRecords(List<UUID> ids) implements TransactionCommand, NonCas {
         public DeleteCommitRecords {
             ids = List.copyOf(ids);
         }
     }
 
     /** Changes leases of this region, and no keys. */
-    sealed interface LeaseCommand extends Command {
+    sealed interface LeaseCommand extends NonCas {
         @Override
         default boolean needsStamp() {
             return !(this instanceof RevokeLease);
@@ -406,7 +420,7 @@ public sealed interface Command {
      *
      * @param attempt unsigned; a higher attempt supersedes a lower one
      */
-    record Restore(long attempt, RestoreStep step) implements Command {
+    record Restore(long attempt, RestoreStep step) implements NonCas {
         private List<RestoreStep.Entry> entries() {
             return step instanceof RestoreStep.Load(var entries) ? entries : List.of();
         }
@@ -426,7 +440,7 @@ public sealed interface Command {
      * @param needsStamp whether it reads the region time
      */
     record Extension(Namespace namespace, Kind kind, boolean needsStamp, Bytes payload)
-            implements Command {
+            implements NonCas {
         /** Determines how a leader admits the command. The ordinals are logged. */
         public enum Kind {
             /** May add data. */

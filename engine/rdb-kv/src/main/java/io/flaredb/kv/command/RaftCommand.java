@@ -18,7 +18,18 @@ public sealed interface RaftCommand {
      * reserved disk space.
      */
     default boolean addsData() {
-        return false;
+        return switch (this) {
+            case ClientWrite write -> write.command().addsData();
+            case Wrapper wrapper -> wrapper.command().addsData();
+            case Batch(var parts) -> parts.stream().anyMatch(RaftCommand::addsData);
+            case Expire unused -> false;
+            case ExpireAttached unused -> false;
+            case RenewVersions unused -> false;
+            case Tick() -> false;
+            case RangeChange unused -> false;
+            case PinCommand unused -> false;
+            case Bookkeeping unused -> false;
+        };
     }
 
     /**
@@ -26,7 +37,26 @@ public sealed interface RaftCommand {
      * {@link Stamped} entry, so the command itself carries no time.
      */
     default boolean needsStamp() {
-        return false;
+        return switch (this) {
+            case ClientWrite write -> write.command().needsStamp();
+            case InEpoch inEpoch -> inEpoch.command().needsStamp();
+            case Batch(var parts) -> {
+                for (ClientCommand part : parts) {
+                    if (part.needsStamp()) {
+                        yield true;
+                    }
+                }
+                yield false;
+            }
+            case Expire unused -> true;
+            case Tick() -> true;
+            case RangeChange unused -> true;
+            case PinCommand unused -> true;
+            case Stamped unused -> false;
+            case ExpireAttached unused -> false;
+            case RenewVersions unused -> false;
+            case Bookkeeping unused -> false;
+        };
     }
 
     /**
@@ -34,39 +64,40 @@ public sealed interface RaftCommand {
      * that the proposer saw, and contains the command's keys.
      */
     default boolean isValidIn(RegionBounds bounds) {
-        return true;
+        return switch (this) {
+            case ClientWrite write -> write.command().isWithin(bounds.range());
+            case InEpoch(long version, RaftCommand command) ->
+                    version == bounds.version() && command.isValidIn(bounds);
+            case Stamped stamped -> stamped.command().isValidIn(bounds);
+            case Batch(var parts) -> {
+                for (ClientCommand part : parts) {
+                    if (!part.isValidIn(bounds)) {
+                        yield false;
+                    }
+                }
+                yield true;
+            }
+            case Expire(var keys) -> keys.stream().allMatch(bounds.range()::contains);
+            case ExpireAttached(var attachments) ->
+                    attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
+            case RenewVersions unused -> true;
+            case Tick() -> true;
+            case RangeChange unused -> true;
+            case PinCommand unused -> true;
+            case Bookkeeping unused -> true;
+        };
     }
 
     /** Adds a condition or a time to another command. */
     sealed interface Wrapper extends RaftCommand {
         RaftCommand command();
-
-        @Override
-        default boolean addsData() {
-            return command().addsData();
-        }
-
-        @Override
-        default boolean isValidIn(RegionBounds bounds) {
-            return command().isValidIn(bounds);
-        }
     }
 
-    /** A command that reads the region time. */
-    sealed interface Timed extends RaftCommand {
-        @Override
-        default boolean needsStamp() {
-            return true;
-        }
-    }
+    /** A command that accesses no key and does not read the region time. */
+    sealed interface Bookkeeping extends RaftCommand {}
 
     /** A command without a result that changes only the state of the batch that applies it. */
     sealed interface Maintenance extends RaftCommand {}
-
-    /** Returns the command without its {@link Wrapper}s. */
-    default RaftCommand unwrapped() {
-        return this instanceof Wrapper wrapper ? wrapper.command().unwrapped() : this;
-    }
 
     /**
      * Applies a command only if the region still has an epoch version. Checking keys is not enough:
@@ -75,29 +106,19 @@ public sealed interface RaftCommand {
      *
      * @param command neither {@link Stamped} nor another {@code InEpoch}
      */
-    record InEpoch(long version, RaftCommand command) implements Wrapper {
-        @Override
-        public boolean needsStamp() {
-            return command.needsStamp();
-        }
-
-        @Override
-        public boolean isValidIn(RegionBounds bounds) {
-            return version == bounds.version() && command.isValidIn(bounds);
-        }
-    }
+    record InEpoch(long version, RaftCommand command) implements Wrapper {}
 
     /**
      * Sets the region's range, unless it already has this epoch version or a later one. Keys that
      * leave the range stay in storage for their next owner.
      */
-    record ChangeRange(RegionBounds bounds) implements RaftCommand {}
+    record ChangeRange(RegionBounds bounds) implements Bookkeeping {}
 
     /** Gives a region the offsets of the parent whose keys it takes over in an unsafe recovery. */
-    record InheritDeadlineOffsets(DeadlineOffsets offsets) implements RaftCommand {}
+    record InheritDeadlineOffsets(DeadlineOffsets offsets) implements Bookkeeping {}
 
     /** A split, or a step of a merge. It has no effect unless the region's state allows it. */
-    sealed interface RangeChange extends Timed {}
+    sealed interface RangeChange extends RaftCommand {}
 
     /**
      * Gives the keys from {@code key} on to a new region.
@@ -169,21 +190,6 @@ public sealed interface RaftCommand {
     /** A client's write, with or without a request ID. */
     sealed interface ClientWrite extends ClientCommand {
         Command command();
-
-        @Override
-        default boolean addsData() {
-            return command().addsData();
-        }
-
-        @Override
-        default boolean needsStamp() {
-            return command().needsStamp();
-        }
-
-        @Override
-        default boolean isValidIn(RegionBounds bounds) {
-            return command().isWithin(bounds.range());
-        }
     }
 
     /** A write without a request ID. It is not deduplicated. */
@@ -203,7 +209,7 @@ public sealed interface RaftCommand {
      *
      * @param nowMillis the proposing leader's wall-clock time
      */
-    record ResolveWrite(ClientRequestId id, long nowMillis) implements ClientCommand {}
+    record ResolveWrite(ClientRequestId id, long nowMillis) implements ClientCommand, Bookkeeping {}
 
     /**
      * Independent client commands that share one log entry and are applied in order.
@@ -217,44 +223,29 @@ public sealed interface RaftCommand {
         public Batch {
             parts = List.copyOf(parts);
         }
-
-        @Override
-        public boolean addsData() {
-            return parts.stream().anyMatch(RaftCommand::addsData);
-        }
-
-        @Override
-        public boolean needsStamp() {
-            return parts.stream().anyMatch(RaftCommand::needsStamp);
-        }
-
-        @Override
-        public boolean isValidIn(RegionBounds bounds) {
-            return parts.stream().allMatch(part -> part.isValidIn(bounds));
-        }
     }
 
     /** Expires the sessions that were last active before {@code beforeMillis}. */
-    record ExpireSessions(long beforeMillis) implements Maintenance {}
+    record ExpireSessions(long beforeMillis) implements Maintenance, Bookkeeping {}
 
     /**
      * Commits the region's peers and {@code conf_version} after a configuration change.
      *
      * @param descriptor the serialized region, which is opaque to the state machine
      */
-    record UpdateRegion(Bytes descriptor) implements RaftCommand {}
+    record UpdateRegion(Bytes descriptor) implements Bookkeeping {}
 
     /** Makes every replica report the changes of all later entries, for watchers. Idempotent. */
-    record MarkWatched() implements RaftCommand {}
+    record MarkWatched() implements Bookkeeping {}
 
     /** Makes every replica compute a checksum of the region at this log index. */
-    record ComputeHash(long checkId) implements RaftCommand {}
+    record ComputeHash(long checkId) implements Bookkeeping {}
 
     /**
      * Makes every later write assign a version above {@code base}, which is unsigned. Stored
      * entries keep their versions. The base never decreases.
      */
-    record RaiseVersionBase(long base) implements Maintenance {}
+    record RaiseVersionBase(long base) implements Maintenance, Bookkeeping {}
 
     /**
      * Gives CAS keys their next versions without changing their values. Skips keys that are absent
@@ -276,10 +267,10 @@ public sealed interface RaftCommand {
      * nowMillis}. A retry of an earlier write is then rejected instead of being executed or
      * deduplicated.
      */
-    record ExpireAllSessions(long nowMillis) implements Maintenance {}
+    record ExpireAllSessions(long nowMillis) implements Maintenance, Bookkeeping {}
 
     /** Changes the read snapshots that every replica pins in memory. */
-    sealed interface PinCommand extends Timed {
+    sealed interface PinCommand extends RaftCommand {
         /** Returns the timestamp of the snapshot. */
         long timestamp();
     }
@@ -300,7 +291,7 @@ public sealed interface RaftCommand {
             implements PinCommand {}
 
     /** Does nothing. Its {@linkplain Stamped stamp} advances the region time. */
-    record Tick() implements Maintenance, Timed {}
+    record Tick() implements Maintenance {}
 
     /**
      * Deletes each of the CAS keys whose deadline has passed in region time. A key that has since
@@ -308,7 +299,7 @@ public sealed interface RaftCommand {
      *
      * @param keys at most {@link #MAX_KEYS} keys
      */
-    record Expire(List<Bytes> keys) implements Maintenance, Timed {
+    record Expire(List<Bytes> keys) implements Maintenance {
         /**
          * The maximum number of keys in one entry. The proposer must also limit their total size.
          */
@@ -317,11 +308,6 @@ public sealed interface RaftCommand {
         public Expire {
             checkKeyCount(keys.size());
             keys = List.copyOf(keys);
-        }
-
-        @Override
-        public boolean isValidIn(RegionBounds bounds) {
-            return keys.stream().allMatch(bounds.range()::contains);
         }
     }
 
@@ -342,11 +328,6 @@ public sealed interface RaftCommand {
         public ExpireAttached {
             checkKeyCount(attachments.size());
             attachments = List.copyOf(attachments);
-        }
-
-        @Override
-        public boolean isValidIn(RegionBounds bounds) {
-            return attachments.stream().map(Attachment::key).allMatch(bounds.range()::contains);
         }
     }
 

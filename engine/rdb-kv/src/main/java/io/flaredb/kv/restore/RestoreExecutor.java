@@ -16,7 +16,6 @@ import java.util.List;
  * superseded attempts. Confined to the apply thread.
  */
 public record RestoreExecutor(StorageBatch batch) {
-
     public void execute(Command.Restore command) {
         RestorePhase phase = RestorePhase.of(batch);
         long current = batch.variable(RegionVariable.RESTORE_ATTEMPT);

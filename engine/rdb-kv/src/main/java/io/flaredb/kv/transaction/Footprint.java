@@ -40,16 +40,14 @@ public record Footprint(
     }
 
     public static Footprint of(Command command) {
-        if (!(command instanceof Command.CasAccess access)) {
-            return NONE;
-        }
-        return switch (access) {
+        return switch (command) {
             case Command.CasWrite write -> writing(write.key());
             case Command.CompareAndDelete delete -> writing(delete.key());
             case Command.CasDelete delete -> writing(delete.key());
             case Command.CasBatch batch -> ofSteps(batch.steps(), List.of());
             case Command.Prepare prepare -> ofSteps(prepare.batch().steps(), prepare.ranges());
             case Command.CasDeleteRange delete -> ofRange(delete.range(), true);
+            case Command.NonCas unused -> NONE;
         };
     }
 

@@ -11,8 +11,16 @@ import org.jspecify.annotations.Nullable;
  * Converts the deadlines in entries between their stored form and region time; see {@link
  * DeadlineOffsets}. Immutable.
  */
-public record DeadlineConverter(DeadlineOffsets offsets, int sign) {
+public final class DeadlineConverter {
     private static final int LEASE_DEADLINE_POSITION = Long.BYTES;
+
+    private final DeadlineOffsets offsets;
+    private final int sign;
+
+    private DeadlineConverter(DeadlineOffsets offsets, int sign) {
+        this.offsets = offsets;
+        this.sign = sign;
+    }
 
     public static DeadlineConverter toRegionTime(DeadlineOffsets offsets) {
         return new DeadlineConverter(offsets, -1);

@@ -225,8 +225,8 @@ final class KvReader implements CasEvaluator.CommittedState {
             long[] totals = new long[ranges.size()];
             for (ColumnFamily family : ColumnFamily.replicated()) {
                 if (family.isKeyedByUserKey()) {
-                    Arrays.setAll(
-                            totals, i -> totals[i] + store.approximateBytes(family, ranges.get(i)));
+                    long[] sizes = store.approximateBytes(family, ranges);
+                    Arrays.setAll(totals, i -> totals[i] + sizes[i]);
                 }
             }
             return totals;

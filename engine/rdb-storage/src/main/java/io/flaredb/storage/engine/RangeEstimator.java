@@ -107,7 +107,7 @@ public final class RangeEstimator {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
                 if (bytes > limitBytes) {
-                    long total = store.approximateBytes(family, range);
+                    long total = store.approximateBytes(family, List.of(range))[0];
                     long files = store.approximateFileBytes(family, range);
                     long scanned =
                             store.approximateFileBytes(

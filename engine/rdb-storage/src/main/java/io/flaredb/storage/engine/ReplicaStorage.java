@@ -345,7 +345,6 @@ public final class ReplicaStorage {
             }
         });
         snapshotTaken.acquireUninterruptibly(); // the caller relies on the snapshot
-
         return result;
     }
 

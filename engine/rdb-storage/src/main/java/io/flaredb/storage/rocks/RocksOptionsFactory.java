@@ -146,7 +146,6 @@ public final class RocksOptionsFactory implements AutoCloseable {
         Properties withoutSetter = new Properties();
         // Fail to open if a WAL file other than the newest is missing or truncated.
         withoutSetter.setProperty("track_and_verify_wals_in_manifest", "true");
-
         return DBOptions.getDBOptionsFromProps(withoutSetter)
                 .setMaxOpenFiles(maxOpenFiles)
                 .setTableCacheNumshardbits(OpenFileLimits.tableCacheShardBits(maxOpenFiles))

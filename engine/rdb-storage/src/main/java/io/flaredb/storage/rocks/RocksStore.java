@@ -496,27 +496,35 @@ public final class RocksStore implements AutoCloseable {
     }
 
     /**
-     * Returns the approximate size of a range in the SST files and memtables, without the write
+     * Returns the approximate size of each range in the SST files and memtables, without the write
      * buffer.
      */
-    public long approximateBytes(ColumnFamily family, KeyRange range) {
-        return approximate(family, range, INCLUDE_FILES, INCLUDE_MEMTABLES);
+    public long[] approximateBytes(ColumnFamily family, List<KeyRange> ranges) {
+        return approximate(family, ranges, INCLUDE_FILES, INCLUDE_MEMTABLES);
     }
 
     /** Returns the approximate size of a range in the SST files alone. */
     public long approximateFileBytes(ColumnFamily family, KeyRange range) {
-        return approximate(family, range, INCLUDE_FILES);
+        return approximate(family, List.of(range), INCLUDE_FILES)[0];
     }
 
-    private long approximate(
-            ColumnFamily family, KeyRange range, SizeApproximationFlag... sources) {
-        if (range.isEmpty()) {
-            return 0;
-        }
-        try (Slice start = new Slice(range.startInclusive().unsafeArray());
-                Slice end = new Slice(KeyRangeSet.endOf(range).unsafeArray())) {
-            return rocks.getApproximateSizes(
-                            handle(family), List.of(new Range(start, end)), sources)[0];
+    private long[] approximate(
+            ColumnFamily family, List<KeyRange> ranges, SizeApproximationFlag... sources) {
+        List<Slice> bounds = new ArrayList<>();
+        try {
+            List<Range> nativeRanges = new ArrayList<>();
+            for (KeyRange range : ranges) {
+                Slice start = new Slice(range.startInclusive().unsafeArray());
+                bounds.add(start);
+                if (!range.isEmpty()) {
+                    bounds.add(new Slice(KeyRangeSet.endOf(range).unsafeArray()));
+                }
+                nativeRanges.add(
+                        new Range(start, bounds.getLast())); // an empty range ends at its start
+            }
+            return rocks.getApproximateSizes(handle(family), nativeRanges, sources);
+        } finally {
+            bounds.forEach(Slice::close);
         }
     }
 

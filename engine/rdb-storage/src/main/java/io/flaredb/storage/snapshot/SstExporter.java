@@ -63,7 +63,8 @@ public record SstExporter(
 
     private boolean hasSpaceForHistory(RocksStore store) {
         KeyRange keys = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
-        return space.hasSpaceForHistory(store.approximateBytes(ColumnFamily.HISTORY, keys));
+        return space.hasSpaceForHistory(
+                store.approximateBytes(ColumnFamily.HISTORY, List.of(keys))[0]);
     }
 
     /** The install state is written before the old data is deleted, and is cleared last. */

@@ -71,7 +71,6 @@ record ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
                 || seen.getGeneration() != metadata.generation()) {
             return List.of();
         }
-
         List<RawEntry> records = new ArrayList<>();
         for (StoreRecord other : state.stores().values()) {
             LogPosition reached = seen.getLogPositionsMap().get(other.id());

@@ -158,9 +158,7 @@ public final class PlacementDriver implements AutoCloseable {
                         environment.clock(),
                         environment.meterRegistry());
         this.scheduling = new SchedulingAdmin(state, steps, options.maxStoreDownTime());
-        this.policyAdmin =
-                new PolicyAdmin(
-                        state, this::requireCluster, environment.clock()::currentTimeMillis);
+        this.policyAdmin = new PolicyAdmin(state, environment.clock()::currentTimeMillis);
         this.policyPusher =
                 new PolicyPusher(
                         clusterId, state, environment.channelCredentials(), liveness::isDown);

@@ -102,11 +102,9 @@ final class RangeChangeAssembler {
         Set<Long> live = cover.stream().map(Region::getId).collect(Collectors.toSet());
         KeyRange range = new KeyRange(startOf(cover.getFirst()), endOf(cover.getLast()));
         List<RawEntry> records = new ArrayList<>();
-
         for (RegionRoute replaced : state.regionsIn(range).toList()) {
             long id = replaced.getRegion().getId();
             if (!live.contains(id)) {
-
                 records.add(MetadataCodec.removedRegion(id));
                 if (state.steps().containsKey(id)) {
                     records.add(MetadataCodec.endedStep(id));

@@ -109,7 +109,6 @@ record StoreRegistration(RegisterStoreRequest request, UUID uuid, String address
         if (owner != null && known == null) {
             checkReplaceable(owner, state);
         }
-
         List<RawEntry> records = new ArrayList<>();
         StoreRecord before =
                 known == null

@@ -35,7 +35,6 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
             return;
         }
         Map<Long, NodeVersion> members = probeMembers.get();
-
         ClusterState after =
                 metadata.change(state -> {
                     int version =

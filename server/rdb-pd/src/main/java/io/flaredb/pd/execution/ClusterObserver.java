@@ -11,12 +11,12 @@ import io.flaredb.pd.schedule.RegionView;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.StepLimits;
 import io.flaredb.pd.schedule.StoreView;
-import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
+import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -69,7 +69,7 @@ record ClusterObserver(
                 .map(store ->
                         new StoreView(
                                 store.id(),
-                                Liveness.UP,
+                                StoreState.STORE_STATE_UP,
                                 store.zone(),
                                 store.writable(),
                                 store.decommissioning(),
@@ -93,12 +93,7 @@ record ClusterObserver(
         StoreRecord successor = state.successorOf(id);
         return new StoreView(
                 id,
-                switch (storeMonitor.stateOf(id)) {
-                    case STORE_STATE_UP -> Liveness.UP;
-                    case STORE_STATE_DOWN -> Liveness.DOWN;
-                    case STORE_STATE_DISCONNECTED, STORE_STATE_UNSPECIFIED, UNRECOGNIZED ->
-                            Liveness.DISCONNECTED;
-                },
+                storeMonitor.stateOf(id),
                 store.zone(),
                 !store.hasStats() || store.stats().getWritable(),
                 !store.isActive(),
@@ -109,8 +104,8 @@ record ClusterObserver(
 
     /** Returns whether a store is up, or may be up without having reported in this term yet. */
     boolean mayBeUp(StoreView store) {
-        return store.liveness() == Liveness.UP
-                || (store.liveness() == Liveness.DISCONNECTED
+        return store.liveness() == StoreState.STORE_STATE_UP
+                || (store.liveness() == StoreState.STORE_STATE_DISCONNECTED
                         && store.successor() == 0
                         && isWarmingUp());
     }
@@ -146,7 +141,8 @@ record ClusterObserver(
                             .filter(finding -> !finding.getRebuilding())
                             .map(Inconsistency::getRegionId)
                             .toList();
-            if (reported.isEmpty() || store(state, store.id()).liveness() == Liveness.DOWN) {
+            if (reported.isEmpty()
+                    || store(state, store.id()).liveness() == StoreState.STORE_STATE_DOWN) {
                 continue;
             }
             boolean mayOmitSome = reported.size() == HeartbeatLimits.MAX_INCONSISTENCIES;

@@ -9,10 +9,10 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.Step;
 import io.flaredb.pd.schedule.StoreView;
-import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.StoreState;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -85,7 +85,9 @@ record StepEvaluator(
         if (!canReceive(step, target)) {
             return new Abandon("the target store cannot receive a replica");
         }
-        return target.liveness() == Liveness.UP ? new ChangePeers(storeId, thenRemove) : new Wait();
+        return target.liveness() == StoreState.STORE_STATE_UP
+                ? new ChangePeers(storeId, thenRemove)
+                : new Wait();
     }
 
     /**
@@ -138,7 +140,7 @@ record StepEvaluator(
 
     private boolean isLost(Peer peer) {
         StoreView store = observer.store(state, peer.getStoreId());
-        return store.liveness() == Liveness.DOWN || store.successor() != 0;
+        return store.liveness() == StoreState.STORE_STATE_DOWN || store.successor() != 0;
     }
 
     private boolean isResponsive(Peer peer) {

@@ -19,8 +19,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * An immutable snapshot of the placement driver's store and region metadata.
  *
- * <p>Readers need no lock. A change copies the maps, except for the routes, which share their
- * structure.
+ * <p>Readers need no lock. States share their maps, so nobody may modify them. A change copies only
+ * the maps that it touches, and the routes share their structure.
  *
  * @param nextStoreId the next store ID to allocate, unsigned
  * @param nextPeerId the next peer ID to allocate, unsigned; greater than every peer ID ever used

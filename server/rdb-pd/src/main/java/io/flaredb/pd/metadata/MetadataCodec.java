@@ -30,6 +30,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -226,25 +227,40 @@ public final class MetadataCodec {
      * earlier one. Not thread-safe.
      */
     public static final class StateBuilder {
-        private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
+        private static final ClusterState EMPTY =
+                new ClusterState(
+                        1,
+                        1,
+                        new TreeMap<>(Long::compareUnsigned),
+                        RouteTable.EMPTY,
+                        ClusterConfig.getDefaultInstance(),
+                        new TreeMap<>(Long::compareUnsigned),
+                        MemberList.EMPTY,
+                        RecoveryState.NONE,
+                        0,
+                        PolicyState.EMPTY,
+                        0);
+
+        private final CopyOnWrite<NavigableMap<Long, StoreRecord>> stores;
+        private final CopyOnWrite<NavigableMap<Long, ScheduledStep>> steps;
+        private final CopyOnWrite<Map<Long, RegionRecovery>> recoveries;
         private final Map<Long, AdmittedSplit> splits = new TreeMap<>();
-        private RouteTable regions = RouteTable.EMPTY;
-        private final NavigableMap<Long, ScheduledStep> steps =
-                new TreeMap<>(Long::compareUnsigned);
-        private ClusterConfig config = ClusterConfig.getDefaultInstance();
-        private long nextStoreId = 1;
-        private long nextPeerId = 1;
-        private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
-        private RecoveryState recovery = RecoveryState.NONE; // its pending recoveries are ignored
+        private RouteTable regions;
+        private ClusterConfig config;
+        private long nextStoreId;
+        private long nextPeerId;
+        private RecoveryState recovery; // its pending recoveries are ignored
         private long tsoHighWaterMark;
         private long lastBackupMillis;
         private int clusterVersion;
-        private MemberList members = MemberList.EMPTY;
-        private PolicyState policy = PolicyState.EMPTY;
+        private MemberList members;
+        private PolicyState policy;
         private List<EventRecord> events = List.of();
 
         /** Starts without metadata. */
-        public StateBuilder() {}
+        public StateBuilder() {
+            this(EMPTY);
+        }
 
         /**
          * Starts from a state, without the parts that a state lacks: the splits, events and
@@ -253,13 +269,13 @@ public final class MetadataCodec {
         StateBuilder(ClusterState base) {
             nextStoreId = base.nextStoreId();
             nextPeerId = base.nextPeerId();
-            stores.putAll(base.stores());
+            stores = new CopyOnWrite<>(base.stores(), TreeMap::new);
             regions = base.regions();
             config = base.config();
-            steps.putAll(base.steps());
+            steps = new CopyOnWrite<>(base.steps(), TreeMap::new);
             members = base.members();
             recovery = base.recovery();
-            recoveries.putAll(base.recovery().pending());
+            recoveries = new CopyOnWrite<>(recovery.pending(), HashMap::new);
             clusterVersion = base.clusterVersion();
             policy = base.policy();
             lastBackupMillis = base.lastBackupMillis();
@@ -298,9 +314,9 @@ public final class MetadataCodec {
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
             } else if (startsWith(key, STEP) && value.isEmpty()) {
-                steps.remove(idIn(key));
+                steps.edit().remove(idIn(key));
             } else if (startsWith(key, STEP)) {
-                steps.put(idIn(key), ScheduledStep.parseFrom(value.unsafeArray()));
+                steps.edit().put(idIn(key), ScheduledStep.parseFrom(value.unsafeArray()));
             } else if (startsWith(key, SPLIT) && value.isEmpty()) {
                 splits.remove(idIn(key));
             } else if (startsWith(key, SPLIT) && value.size() > Long.BYTES) {
@@ -312,9 +328,9 @@ public final class MetadataCodec {
                     && value.size() % Long.BYTES == 0) {
                 recovery = readLostStores(value);
             } else if (startsWith(key, RECOVERY) && value.isEmpty()) {
-                recoveries.remove(idIn(key));
+                recoveries.edit().remove(idIn(key));
             } else if (startsWith(key, RECOVERY)) {
-                recoveries.put(idIn(key), RegionRecovery.parseFrom(value.unsafeArray()));
+                recoveries.edit().put(idIn(key), RegionRecovery.parseFrom(value.unsafeArray()));
             } else if (key.equals(TSO_HIGH_WATER_MARK)) {
                 tsoHighWaterMark = readU64(key, value);
             } else if (key.equals(MEMBERS) && value.size() >= Long.BYTES) {
@@ -330,10 +346,10 @@ public final class MetadataCodec {
                 regions = regions.with(route);
                 nextPeerId = ClusterState.nextPeerIdAfter(nextPeerId, List.of(route));
             } else if (startsWith(key, STORE) && value.isEmpty()) {
-                stores.remove(idIn(key));
+                stores.edit().remove(idIn(key));
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
                 StoreRecord store = readStore(value);
-                stores.put(store.id(), store);
+                stores.edit().put(store.id(), store);
             } else {
                 throw malformed(key, null);
             }
@@ -347,20 +363,19 @@ public final class MetadataCodec {
             return tsoHighWaterMark;
         }
 
-        /** Returns a copy of the state, which later entries do not change. */
+        /** Returns the state, which later entries do not change. */
         public ClusterState build() {
-
             return new ClusterState(
                     nextStoreId,
                     nextPeerId,
-                    new TreeMap<>(stores),
+                    stores.share(),
                     regions,
                     config.getReplicas() == 0
                             ? config.toBuilder().setReplicas(usualReplicaCount()).build()
                             : config,
-                    new TreeMap<>(steps),
+                    steps.share(),
                     members,
-                    recovery.withPending(recoveries),
+                    recovery.withPending(recoveries.share()),
                     clusterVersion,
                     policy,
                     lastBackupMillis);
@@ -374,6 +389,31 @@ public final class MetadataCodec {
                     .skip(regions.size() / 2)
                     .findFirst()
                     .orElse(0);
+        }
+    }
+
+    /** A map that states share until an entry changes it. Most entries change none of the maps. */
+    private static final class CopyOnWrite<M> {
+        private final UnaryOperator<M> copy;
+        private M map;
+        private boolean isShared = true;
+
+        CopyOnWrite(M map, UnaryOperator<M> copy) {
+            this.map = map;
+            this.copy = copy;
+        }
+
+        M edit() {
+            if (isShared) {
+                map = copy.apply(map);
+                isShared = false;
+            }
+            return map;
+        }
+
+        M share() {
+            isShared = true;
+            return map;
         }
     }
 

@@ -45,9 +45,7 @@ public final class MetadataStore implements HighWaterMarkStore {
         this.log = log;
         this.inheritedSplits = committed.admittedSplits();
         this.state = committed.build();
-
         this.events = committed.events();
-
         this.highWaterMark = committed.tsoHighWaterMark();
     }
 

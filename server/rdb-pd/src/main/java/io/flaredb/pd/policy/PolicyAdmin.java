@@ -2,6 +2,7 @@ package io.flaredb.pd.policy;
 
 import static io.flaredb.rpc.auth.CallerIdentity.ROOT;
 
+import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -23,22 +24,22 @@ import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
 import io.flaredb.proto.auth.Token;
 import io.flaredb.proto.auth.User;
+import io.flaredb.proto.kv.MessageFields;
+import io.grpc.MethodDescriptor;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
+import java.util.function.ToLongFunction;
 
 /**
  * Serves the requests of the Auth service of authpb.proto during one leader term. A rejected
  * request throws {@link PlacementDriverException}. Thread-safe.
  *
- * @param requireCluster throws if a request's cluster ID is wrong
  * @param wallClock milliseconds since the Unix epoch
  */
-public record PolicyAdmin(
-        MetadataStore metadata, LongConsumer requireCluster, LongSupplier wallClock) {
+public record PolicyAdmin(MetadataStore metadata, LongSupplier wallClock) {
 
     /** Returns the committed policy with the user root and without token hashes. Never blocks. */
     public GetPolicyResponse describe() {
@@ -63,22 +64,15 @@ public record PolicyAdmin(
                 .build();
     }
 
-    /** Applies a change for a caller that is not a user. */
-    public AccessPolicy change(Message request) {
-        return change(request, "");
-    }
-
     /**
      * Applies a change, unless its request ID shows that it has been applied. Blocks until the
      * change is committed.
      *
-     * @param request the request of an RPC that changes the policy
+     * @param request the request of an RPC that changes the policy; its cluster ID is not checked
      * @param caller the name of the calling user, or empty
      * @return the current policy
      */
-    public AccessPolicy change(Message request, String caller) {
-        requireCluster.accept(longField(request, "cluster_id"));
-        long requestId = longField(request, "request_id");
+    public AccessPolicy change(Message request, long requestId, String caller) {
         return metadata.changePolicy(state -> {
             if (state.hasApplied(requestId)) {
                 return state;
@@ -123,14 +117,23 @@ public record PolicyAdmin(
         return CreateTokenResponse.newBuilder().setToken(token.toBuilder().clearSha256()).build();
     }
 
-    /** Returns a 64-bit field that several types of requests have under the same name. */
-    public static long longField(Message request, String name) {
-        var field = request.getDescriptorForType().findFieldByName(name);
-        if (field == null) {
+    /**
+     * Returns the getter of a 64-bit field that the requests of several methods have under the same
+     * name.
+     *
+     * @throws IllegalArgumentException if this method's request lacks it
+     */
+    public static <Q> ToLongFunction<Q> longField(MethodDescriptor<Q, ?> method, String name) {
+        var prototype = (Message) MessageFields.empty(method.getRequestMarshaller());
+        FieldDescriptor field = prototype.getDescriptorForType().findFieldByName(name);
+        if (field == null || field.getJavaType() != FieldDescriptor.JavaType.LONG) {
             throw new IllegalArgumentException(
-                    request.getDescriptorForType().getName() + " has no field " + name);
+                    "the request of "
+                            + method.getFullMethodName()
+                            + " has no 64-bit field "
+                            + name);
         }
-        return (Long) request.getField(field);
+        return request -> (Long) ((Message) request).getField(field);
     }
 
     private static void edit(PolicyEditor editor, Message request, String caller) {

@@ -444,7 +444,6 @@ final class RebuildPlan {
     }
 
     private static StoreRecord lostStore(StoreStatus known) {
-
         var unknownProcess =
                 RegisterStoreRequest.newBuilder()
                         .setIncarnation(new SecureRandom().nextLong(1, Long.MAX_VALUE))

@@ -399,7 +399,6 @@ public final class PdNode implements AutoCloseable {
             }
             Files.move(dataDir, retired, StandardCopyOption.ATOMIC_MOVE);
             engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
-
             addresses = new MemberAddresses(engine, GROUP);
             machine = loadMachine();
             suspended = false;

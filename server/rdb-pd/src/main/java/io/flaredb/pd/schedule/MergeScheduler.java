@@ -8,7 +8,6 @@ package io.flaredb.pd.schedule;
  * not depend on the steps in flight, so successive rounds work on the same pairs.
  */
 record MergeScheduler(SchedulePlan plan) {
-
     void run() {
         int lastPaired = -1;
         for (int i = 1; i < plan.regions.size(); i++) {

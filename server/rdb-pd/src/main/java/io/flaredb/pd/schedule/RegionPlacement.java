@@ -1,5 +1,6 @@
 package io.flaredb.pd.schedule;
 
+import io.flaredb.proto.pd.StoreState;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -99,7 +100,7 @@ final class RegionPlacement {
     /** Tests whether the replicas on a store must be rebuilt elsewhere. */
     static boolean mustLeave(StoreView store) {
         return store.decommissioning()
-                || store.liveness() == StoreView.Liveness.DOWN
+                || store.liveness() == StoreState.STORE_STATE_DOWN
                 || (store.successor() != 0 && !store.isUp());
     }
 }

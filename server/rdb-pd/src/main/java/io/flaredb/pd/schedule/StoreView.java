@@ -1,5 +1,7 @@
 package io.flaredb.pd.schedule;
 
+import io.flaredb.proto.pd.StoreState;
+
 /**
  * A store as the schedulers see it.
  *
@@ -13,7 +15,7 @@ package io.flaredb.pd.schedule;
  */
 public record StoreView(
         long id,
-        Liveness liveness,
+        StoreState liveness,
         String zone,
         boolean writable,
         boolean decommissioning,
@@ -22,20 +24,12 @@ public record StoreView(
         DiskUsage disk) {
     /** Returns the view of a store that is not registered, and therefore down. */
     public static StoreView unregistered(long id) {
-        return new StoreView(id, Liveness.DOWN, "", false, false, 0, false, new DiskUsage(0, 0));
-    }
-
-    /** How recently a store has sent a heartbeat. */
-    public enum Liveness {
-        UP,
-        /** The store has missed heartbeats, but is expected to return and keeps its replicas. */
-        DISCONNECTED,
-        /** The store has missed heartbeats for so long that its replicas are rebuilt elsewhere. */
-        DOWN
+        return new StoreView(
+                id, StoreState.STORE_STATE_DOWN, "", false, false, 0, false, new DiskUsage(0, 0));
     }
 
     boolean isUp() {
-        return liveness == Liveness.UP;
+        return liveness == StoreState.STORE_STATE_UP;
     }
 
     /** Tests whether the store may receive replicas and leaders. */

@@ -1,10 +1,8 @@
 package io.flaredb.pd.server;
 
 import com.google.protobuf.Message;
-import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.replication.PdNode;
-import io.flaredb.pd.server.PdServiceBuilder.BlockingCall;
 import io.flaredb.pd.server.PdServiceBuilder.CallLimit;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
@@ -14,9 +12,12 @@ import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.WhoAmIResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.BindableService;
+import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
 import java.util.List;
 import java.util.concurrent.Semaphore;
+import java.util.function.BiFunction;
+import java.util.function.ToLongFunction;
 
 /**
  * Implements the Auth service of authpb.proto. A change waits for other processes, so each one runs
@@ -48,17 +49,17 @@ final class AuthService implements BindableService {
         service.read(
                 AuthGrpc.getExportPolicyMethod(),
                 (driver, request) -> driver.policyAdmin().export());
-        service.blocking(AuthGrpc.getCreateTokenMethod(), changes, this::createToken);
-        service.blocking(AuthGrpc.getRevokeTokenMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getCreateUserMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getDeleteUserMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getGrantRoleMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getRevokeRoleMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getCreateRoleMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getDeleteRoleMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getGrantPermissionMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getRevokePermissionMethod(), changes, this::change);
-        service.blocking(AuthGrpc.getImportPolicyMethod(), changes, this::change);
+        bindChange(service, AuthGrpc.getCreateTokenMethod(), AuthService::createdToken);
+        bindChange(service, AuthGrpc.getRevokeTokenMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getCreateUserMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getDeleteUserMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getGrantRoleMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getRevokeRoleMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getCreateRoleMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getDeleteRoleMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getGrantPermissionMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getRevokePermissionMethod(), AuthService::changed);
+        bindChange(service, AuthGrpc.getImportPolicyMethod(), AuthService::changed);
         return service.build();
     }
 
@@ -81,23 +82,36 @@ final class AuthService implements BindableService {
                 .build();
     }
 
-    private CreateTokenResponse createToken(BlockingCall<CreateTokenRequest> call) {
-        return PolicyAdmin.describeCreatedToken(
-                changeAndPush(call).policy(), call.request().getTokenId());
+    private static CreateTokenResponse createdToken(CreateTokenRequest request, Pushed pushed) {
+        return PolicyAdmin.describeCreatedToken(pushed.policy(), request.getTokenId());
     }
 
-    private PolicyChangeResponse change(BlockingCall<? extends Message> call) {
+    private static PolicyChangeResponse changed(Message unusedRequest, Pushed pushed) {
         return PolicyChangeResponse.newBuilder()
-                .addAllUnconfirmedAddresses(changeAndPush(call).unconfirmed())
+                .addAllUnconfirmedAddresses(pushed.unconfirmed())
                 .build();
     }
 
     /**
      * A retry pushes the policy again, because the first attempt may have ended after its commit.
      */
-    private Pushed changeAndPush(BlockingCall<? extends Message> call) {
-        PlacementDriver driver = node.confirmLeadership().join();
-        AccessPolicy policy = driver.policyAdmin().change(call.request(), call.caller().userName());
-        return new Pushed(policy, driver.policyPusher().push(policy, node.advertisedAddress()));
+    private <Q extends Message, R> void bindChange(
+            PdServiceBuilder service,
+            MethodDescriptor<Q, R> method,
+            BiFunction<Q, Pushed, R> respond) {
+        ToLongFunction<Q> requestId = PolicyAdmin.longField(method, "request_id");
+        service.blockingOnLeader(
+                method,
+                changes,
+                (driver, call) -> {
+                    Q request = call.request();
+                    String user = call.caller().userName();
+                    AccessPolicy policy =
+                            driver.policyAdmin()
+                                    .change(request, requestId.applyAsLong(request), user);
+                    List<String> unconfirmed =
+                            driver.policyPusher().push(policy, node.advertisedAddress());
+                    return respond.apply(request, new Pushed(policy, unconfirmed));
+                });
     }
 }

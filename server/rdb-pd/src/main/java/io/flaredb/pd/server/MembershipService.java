@@ -62,12 +62,7 @@ final class MembershipService implements BindableService {
             PdServiceBuilder service,
             MethodDescriptor<Q, R> method,
             BiFunction<Q, BooleanSupplier, R> work) {
-        service.blocking(
-                method,
-                calls,
-                call -> {
-                    service.awaitLeadership(call.request());
-                    return work.apply(call.request(), call.isCancelled());
-                });
+        service.blockingOnLeader(
+                method, calls, (driver, call) -> work.apply(call.request(), call.isCancelled()));
     }
 }

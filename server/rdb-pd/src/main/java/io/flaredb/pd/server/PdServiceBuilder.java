@@ -1,6 +1,5 @@
 package io.flaredb.pd.server;
 
-import com.google.protobuf.Message;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.replication.PdNode;
@@ -19,6 +18,7 @@ import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
 
 /**
  * Binds the methods of one gRPC service to their handlers, and maps the handlers' exceptions.
@@ -70,12 +70,9 @@ final class PdServiceBuilder {
      * Binds a handler that does not block. It runs on the confirmed leader of the request's
      * cluster.
      */
-    <Q extends Message, R> void read(
-            MethodDescriptor<Q, R> method, BiFunction<PlacementDriver, Q, R> handler) {
-        async(
-                method,
-                (request, call) ->
-                        onLeader(call, driver -> handler.apply(checked(driver, request), request)));
+    <Q, R> void read(MethodDescriptor<Q, R> method, BiFunction<PlacementDriver, Q, R> handler) {
+        BiFunction<PlacementDriver, Q, R> checked = checkingCluster(method, handler);
+        async(method, (request, call) -> onLeader(call, driver -> checked.apply(driver, request)));
     }
 
     /** Binds a handler that may block. */
@@ -106,9 +103,20 @@ final class PdServiceBuilder {
                 });
     }
 
-    /** Waits for a confirmation that this member leads the request's cluster. */
-    PlacementDriver awaitLeadership(Message request) {
-        return checked(node.confirmLeadership().join(), request);
+    /** Binds a handler that may block. It runs on the confirmed leader of the request's cluster. */
+    <Q, R> void blockingOnLeader(
+            MethodDescriptor<Q, R> method,
+            CallLimit limit,
+            BiFunction<PlacementDriver, BlockingCall<Q>, R> handler) {
+        ToLongFunction<Q> clusterId = PolicyAdmin.longField(method, "cluster_id");
+        blocking(
+                method,
+                limit,
+                call -> {
+                    PlacementDriver driver = node.confirmLeadership().join();
+                    driver.requireCluster(clusterId.applyAsLong(call.request()));
+                    return handler.apply(driver, call);
+                });
     }
 
     /** Runs {@code work}, which must not block, on the confirmed leader. */
@@ -123,10 +131,14 @@ final class PdServiceBuilder {
                 });
     }
 
-    /** Checks the field {@code cluster_id} of a request, and returns the driver. */
-    static PlacementDriver checked(PlacementDriver driver, Message request) {
-        driver.requireCluster(PolicyAdmin.longField(request, "cluster_id"));
-        return driver;
+    /** Returns a handler that first checks the field {@code cluster_id} of the method's request. */
+    static <Q, R> BiFunction<PlacementDriver, Q, R> checkingCluster(
+            MethodDescriptor<Q, R> method, BiFunction<PlacementDriver, Q, R> handler) {
+        ToLongFunction<Q> clusterId = PolicyAdmin.longField(method, "cluster_id");
+        return (driver, request) -> {
+            driver.requireCluster(clusterId.applyAsLong(request));
+            return handler.apply(driver, request);
+        };
     }
 
     static void reject(StreamObserver<?> call, Status status, String description) {

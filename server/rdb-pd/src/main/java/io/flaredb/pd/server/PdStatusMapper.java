@@ -43,10 +43,8 @@ final class PdStatusMapper {
         return switch (rejected) {
             case PlacementDriverException.InvalidRequest invalid -> Status.INVALID_ARGUMENT;
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
-
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
             case PlacementDriverException.MembershipRejected members -> Status.FAILED_PRECONDITION;
-
             case PlacementDriverException.FailedPrecondition state -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
             case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;

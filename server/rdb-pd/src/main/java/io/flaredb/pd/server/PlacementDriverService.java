@@ -1,6 +1,6 @@
 package io.flaredb.pd.server;
 
-import static io.flaredb.pd.server.PdServiceBuilder.checked;
+import static io.flaredb.pd.server.PdServiceBuilder.checkingCluster;
 import static io.flaredb.pd.server.PdServiceBuilder.complete;
 import static io.flaredb.pd.server.PdServiceBuilder.reject;
 import static io.flaredb.proto.pd.PlacementDriverGrpc.getAdvanceTsoMethod;
@@ -38,8 +38,10 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PdServiceBuilder.CallLimit;
+import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
 import io.flaredb.proto.pd.DecommissionStoreRequest;
+import io.flaredb.proto.pd.DecommissionStoreResponse;
 import io.flaredb.proto.pd.GetActivityResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
@@ -55,8 +57,12 @@ import io.flaredb.proto.pd.RegionHeartbeatBatchResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.proto.pd.RemoveStoreResponse;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
+import io.flaredb.proto.pd.SetRegionSettingResponse;
+import io.flaredb.proto.pd.SetReplicasResponse;
+import io.flaredb.proto.pd.SetSchedulerPausedResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
@@ -67,7 +73,6 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
-import java.io.InputStream;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -139,10 +144,10 @@ final class PlacementDriverService implements BindableService {
         service.async(
                 getGetTsoMethod(), (request, call) -> service.onLeader(call, allocator(request)));
         service.stream(getStreamTsoMethod(), this::streamTso);
-        service.blocking(
+        service.blockingOnLeader(
                 getRecoverRegionsMethod(),
                 recoveries,
-                call -> service.awaitLeadership(call.request()).recoverRegions(call.request()));
+                (driver, call) -> driver.recoverRegions(call.request()));
 
         service.read(getGetRegionMethod(), PlacementDriverService::getRegion);
         service.read(getScanRegionsMethod(), PlacementDriverService::scanRegions);
@@ -167,7 +172,7 @@ final class PlacementDriverService implements BindableService {
         service.read(
                 getListSchedulersMethod(), (driver, request) -> driver.scheduling().schedulers());
 
-        // The driver checks the cluster IDs of these requests.
+        // These handlers check the cluster IDs themselves.
         write(service, getRegisterStoreMethod(), PlacementDriverService::registerStore);
         write(service, getBootstrapMethod(), PlacementDriver::bootstrap);
         write(service, getAllocateSplitMethod(), PlacementDriver::allocateSplit);
@@ -177,28 +182,33 @@ final class PlacementDriverService implements BindableService {
                 getRecordBackupMethod(),
                 (driver, request) -> driver.recordBackup(request.getClusterId()));
         write(service, getRegionHeartbeatMethod(), PlacementDriverService::regionHeartbeats);
+        write(service, getAllocatePeerIdMethod(), PlacementDriverService::allocatePeerId);
         service.async(getStoreHeartbeatMethod(), this::storeHeartbeat);
 
-        write(
+        command(
                 service,
-                getAllocatePeerIdMethod(),
-                (driver, request) ->
-                        AllocatePeerIdResponse.newBuilder()
-                                .setPeerId(checked(driver, request).allocatePeerId())
-                                .build());
-        command(service, getSetRegionSettingMethod(), PlacementDriver::setRegionSetting);
+                getSetRegionSettingMethod(),
+                SetRegionSettingResponse.getDefaultInstance(),
+                PlacementDriver::setRegionSetting);
         command(
                 service,
                 getRemoveStoreMethod(),
+                RemoveStoreResponse.getDefaultInstance(),
                 (driver, request) -> driver.removeStore(request.getStoreId()));
-        command(service, getDecommissionStoreMethod(), PlacementDriverService::decommission);
+        command(
+                service,
+                getDecommissionStoreMethod(),
+                DecommissionStoreResponse.getDefaultInstance(),
+                PlacementDriverService::decommission);
         command(
                 service,
                 getSetReplicasMethod(),
+                SetReplicasResponse.getDefaultInstance(),
                 (driver, request) -> driver.scheduling().setReplicas(request.getReplicas()));
         command(
                 service,
                 getSetSchedulerPausedMethod(),
+                SetSchedulerPausedResponse.getDefaultInstance(),
                 (driver, request) ->
                         driver.scheduling().setPaused(request.getName(), request.getPaused()));
         return service.build();
@@ -239,6 +249,12 @@ final class PlacementDriverService implements BindableService {
                     "address is empty; a store must register its host:port");
         }
         return driver.registerStore(request);
+    }
+
+    private static AllocatePeerIdResponse allocatePeerId(
+            PlacementDriver driver, AllocatePeerIdRequest request) {
+        driver.requireCluster(request.getClusterId());
+        return AllocatePeerIdResponse.newBuilder().setPeerId(driver.allocatePeerId()).build();
     }
 
     private void storeHeartbeat(
@@ -348,15 +364,17 @@ final class PlacementDriverService implements BindableService {
     private <Q extends Message, R> void command(
             PdServiceBuilder service,
             MethodDescriptor<Q, R> method,
+            R empty,
             BiConsumer<PlacementDriver, Q> work) {
-        R empty = method.parseResponse(InputStream.nullInputStream());
         write(
                 service,
                 method,
-                (driver, request) -> {
-                    work.accept(checked(driver, request), request);
-                    return empty;
-                });
+                checkingCluster(
+                        method,
+                        (driver, request) -> {
+                            work.accept(driver, request);
+                            return empty;
+                        }));
     }
 
     /** Binds a handler that runs on the write thread of the confirmed leader. */
@@ -394,7 +412,6 @@ final class PlacementDriverService implements BindableService {
                     "the metadata write queue is full; retry later");
             return;
         }
-
         node.confirmLeadership()
                 .thenAccept(driver -> {
                     beforeQueueing.accept(driver);

@@ -7,7 +7,6 @@ import org.jspecify.annotations.Nullable;
  * is closed. Nothing was allocated, and a later retry may succeed.
  */
 public final class TimestampsUnavailableException extends RuntimeException {
-
     // The stack trace is omitted because every request throws this while the disk is stalled.
     TimestampsUnavailableException(String message, @Nullable Throwable cause) {
         super(message, cause, false, false);

@@ -157,12 +157,10 @@ public final class RecoveryCoordinator {
                 before.withBanned(
                         lost,
                         UnsignedLongs.max(versionFloor, before.versionBase()) + VERSION_MARGIN);
-
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.lostStores(after));
         for (long id : lost) {
             if (state.stores().containsKey(id)) {
-
                 records.add(MetadataCodec.removedStore(id));
             }
         }

@@ -9,6 +9,7 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.CreateRoleRequest;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.kv.MessageFields;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -51,13 +52,14 @@ class PolicyReplicationTest {
     }
 
     private static AccessPolicy change(ThreeMembers members, Message request) {
+        long requestId = MessageFields.get(request, "request_id", Long.class);
         return ThreeMembers.eventually()
                 .until(
                         () ->
                                 members.node(members.awaitLeader())
                                         .leader()
                                         .policyAdmin()
-                                        .change(request),
+                                        .change(request, requestId, ""),
                         unused -> true);
     }
 }

@@ -4,7 +4,7 @@ import io.flaredb.pd.schedule.Step.AddReplica;
 import io.flaredb.pd.schedule.Step.MoveReplica;
 import io.flaredb.pd.schedule.Step.RemoveReplica;
 import io.flaredb.pd.schedule.Step.TransferLeader;
-import io.flaredb.pd.schedule.StoreView.Liveness;
+import io.flaredb.proto.pd.StoreState;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -161,11 +161,13 @@ final class ClusterSimulation {
     }
 
     private StoreView view(SimulatedStore store) {
-        Liveness stopped =
-                round - store.stoppedAt > DOWN_AFTER ? Liveness.DOWN : Liveness.DISCONNECTED;
+        StoreState stopped =
+                round - store.stoppedAt > DOWN_AFTER
+                        ? StoreState.STORE_STATE_DOWN
+                        : StoreState.STORE_STATE_DISCONNECTED;
         return new StoreView(
                 store.id,
-                store.running ? Liveness.UP : stopped,
+                store.running ? StoreState.STORE_STATE_UP : stopped,
                 store.zone,
                 store.writable,
                 store.decommissioning,

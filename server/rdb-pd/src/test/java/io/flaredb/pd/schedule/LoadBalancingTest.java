@@ -2,6 +2,7 @@ package io.flaredb.pd.schedule;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.proto.pd.StoreState;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -101,7 +102,7 @@ class LoadBalancingTest {
     private StoreView store(long id) {
         return new StoreView(
                 id,
-                StoreView.Liveness.UP,
+                StoreState.STORE_STATE_UP,
                 "",
                 true,
                 false,

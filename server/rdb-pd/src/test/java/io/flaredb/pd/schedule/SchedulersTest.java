@@ -9,7 +9,7 @@ import io.flaredb.pd.schedule.Step.AddReplica;
 import io.flaredb.pd.schedule.Step.MoveReplica;
 import io.flaredb.pd.schedule.Step.RemoveReplica;
 import io.flaredb.pd.schedule.Step.TransferLeader;
-import io.flaredb.pd.schedule.StoreView.Liveness;
+import io.flaredb.proto.pd.StoreState;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -28,7 +28,7 @@ class SchedulersTest {
     @Test
     void replacesDownReplicaButNotDisconnectedOne() {
         addRegion(1, 2, 3);
-        stores = List.of(up(1), up(2), stopped(3, Liveness.DISCONNECTED, 0), up(4));
+        stores = List.of(up(1), up(2), stopped(3, StoreState.STORE_STATE_DISCONNECTED, 0), up(4));
         assertThat(plan()).isEmpty();
 
         stores = List.of(up(1), up(2), down(3), up(4));
@@ -38,7 +38,16 @@ class SchedulersTest {
     @Test
     void keepsDownReplicaWhileNoStoreCanReplaceIt() {
         addRegion(1, 2, 3);
-        var full = new StoreView(4, Liveness.UP, "", false, false, 0, false, new DiskUsage(0, 0));
+        var full =
+                new StoreView(
+                        4,
+                        StoreState.STORE_STATE_UP,
+                        "",
+                        false,
+                        false,
+                        0,
+                        false,
+                        new DiskUsage(0, 0));
         stores = List.of(up(1), up(2), down(3), full, decommissioning(5), down(6));
 
         assertThat(plan()).isEmpty();
@@ -62,7 +71,13 @@ class SchedulersTest {
 
     @Test
     void replicaFollowsTheSuccessorOfItsStoreWithoutWaiting() {
-        stores = List.of(up(1), up(2), stopped(3, Liveness.DISCONNECTED, 5), up(4), up(5));
+        stores =
+                List.of(
+                        up(1),
+                        up(2),
+                        stopped(3, StoreState.STORE_STATE_DISCONNECTED, 5),
+                        up(4),
+                        up(5));
         addRegion(1, 2, 3);
         addRegion(1, 2, 3, 5);
 
@@ -218,18 +233,20 @@ class SchedulersTest {
     }
 
     private static StoreView in(long id, String zone) {
-        return new StoreView(id, Liveness.UP, zone, true, false, 0, false, new DiskUsage(0, 0));
+        return new StoreView(
+                id, StoreState.STORE_STATE_UP, zone, true, false, 0, false, new DiskUsage(0, 0));
     }
 
     private static StoreView down(long id) {
-        return stopped(id, Liveness.DOWN, 0);
+        return stopped(id, StoreState.STORE_STATE_DOWN, 0);
     }
 
-    private static StoreView stopped(long id, Liveness liveness, long successor) {
+    private static StoreView stopped(long id, StoreState liveness, long successor) {
         return new StoreView(id, liveness, "", true, false, successor, false, new DiskUsage(0, 0));
     }
 
     private static StoreView decommissioning(long id) {
-        return new StoreView(id, Liveness.UP, "", true, true, 0, false, new DiskUsage(0, 0));
+        return new StoreView(
+                id, StoreState.STORE_STATE_UP, "", true, true, 0, false, new DiskUsage(0, 0));
     }
 }

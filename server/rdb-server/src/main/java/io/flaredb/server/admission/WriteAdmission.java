@@ -86,7 +86,7 @@ public final class WriteAdmission {
                                 throttle.submit(
                                         region.descriptor(), sizeBytes, remaining, proposal);
         return region.proposer()
-                .propose(command, tenure, executor, gate, reserved::close, toResult);
+                .propose(command, sizeBytes, tenure, executor, gate, reserved::close, toResult);
     }
 
     private static boolean isAllowedDuringRestore(RaftCommand.ClientCommand command) {

@@ -132,7 +132,10 @@ public final class ResponseMapper {
 
     public static CasIncrementResponse casIncrement(CommandResult result) {
         var response = CasIncrementResponse.newBuilder();
-        switch (result) {
+        if (result instanceof CommandResult.LeaseEnded) {
+            return response.setLeaseEnded(LEASE_ENDED).build();
+        }
+        switch (expect(CommandResult.IncrementResult.class, result)) {
             case CommandResult.Incremented(long version, long value) ->
                     response.setIncremented(
                             Incremented.newBuilder().setVersion(version).setValue(value));
@@ -141,8 +144,6 @@ public final class ResponseMapper {
             case CommandResult.Overflow(long currentValue) ->
                     response.setOverflow(
                             IntegerOverflow.newBuilder().setCurrentValue(currentValue));
-            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-            default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -164,27 +165,29 @@ public final class ResponseMapper {
     public static CompareAndSwapResponse compareAndSwap(
             CommandResult result, boolean wantValue, boolean hasCapacity) {
         var response = CompareAndSwapResponse.newBuilder();
-        switch (result) {
+        if (result instanceof CommandResult.LeaseEnded) {
+            return response.setLeaseEnded(LEASE_ENDED).build();
+        }
+        switch (expect(CommandResult.SwapResult.class, result)) {
             case CommandResult.Swapped swapped ->
                     response.setSwapped(Swapped.newBuilder().setVersion(swapped.version()));
             case CommandResult.Conflict conflict ->
                     response.setConflict(
                             conflict(hasCapacity ? conflict : conflict.withoutValue(), wantValue));
-            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-            default -> throw reusedRequestId(result);
         }
         return response.build();
     }
 
     public static CasBatchResponse casBatch(CommandResult result) {
         var response = CasBatchResponse.newBuilder();
-        switch (result) {
+        if (result instanceof CommandResult.LeaseEnded) {
+            return response.setLeaseEnded(LEASE_ENDED).build();
+        }
+        switch (expect(CommandResult.BatchResult.class, result)) {
             case CommandResult.BatchSwapped(var versions) ->
                     response.setSwapped(CasBatchVersions.newBuilder().addAllVersions(versions));
             case CommandResult.BatchConflict(var versions) ->
                     response.setConflict(CasBatchVersions.newBuilder().addAllVersions(versions));
-            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
-            default -> throw reusedRequestId(result);
         }
         return response.build();
     }
@@ -325,10 +328,15 @@ public final class ResponseMapper {
 
     /** Returns the result of an extension's write. */
     public static CommandResult.Opaque opaque(CommandResult result) {
-        if (result instanceof CommandResult.Opaque opaque) {
-            return opaque;
+        return expect(CommandResult.Opaque.class, result);
+    }
+
+    /** Rejects the result of another kind of write. */
+    private static <T extends CommandResult> T expect(Class<T> kind, CommandResult result) {
+        if (!kind.isInstance(result)) {
+            throw reusedRequestId(result);
         }
-        throw reusedRequestId(result);
+        return kind.cast(result);
     }
 
     /** Returns the result of a write that was applied, by this request or by an earlier attempt. */

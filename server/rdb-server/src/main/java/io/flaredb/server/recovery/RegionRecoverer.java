@@ -215,20 +215,22 @@ public final class RegionRecoverer {
     }
 
     private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
-        RaftCommand command = entry.unwrapped();
-        if (command instanceof RaftCommand.Batch(var parts)) {
-            return parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
-        }
-        if (command instanceof RaftCommand.RenewVersions(var keys)) {
-            return keys.stream();
-        }
-        return command instanceof RaftCommand.ClientWrite write
-                        && write.command() instanceof Command.CasAccess access
-                ? casKeysWrittenBy(access)
-                : Stream.empty();
+        return switch (entry) {
+            case RaftCommand.ClientWrite write -> casKeysWrittenBy(write.command());
+            case RaftCommand.Wrapper wrapper -> casKeysWrittenBy(wrapper.command());
+            case RaftCommand.Batch(var parts) ->
+                    parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
+            case RaftCommand.RenewVersions(var keys) -> keys.stream();
+            case RaftCommand.Expire unused -> Stream.empty();
+            case RaftCommand.ExpireAttached unused -> Stream.empty();
+            case RaftCommand.Tick() -> Stream.empty();
+            case RaftCommand.RangeChange unused -> Stream.empty();
+            case RaftCommand.PinCommand unused -> Stream.empty();
+            case RaftCommand.Bookkeeping unused -> Stream.empty();
+        };
     }
 
-    private static Stream<Bytes> casKeysWrittenBy(Command.CasAccess command) {
+    private static Stream<Bytes> casKeysWrittenBy(Command command) {
         return switch (command) {
             case Command.CasWrite write -> Stream.of(write.key());
             case Command.CasBatch(var steps) ->
@@ -236,8 +238,8 @@ public final class RegionRecoverer {
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete unused -> Stream.empty();
             case Command.CasDelete unused -> Stream.empty();
-
             case Command.CasDeleteRange unused -> Stream.empty();
+            case Command.NonCas unused -> Stream.empty();
         };
     }
 

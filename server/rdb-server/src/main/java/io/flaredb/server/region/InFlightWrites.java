@@ -4,7 +4,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -31,9 +30,10 @@ final class InFlightWrites {
 
     /** Proposes a command, or returns the outcome of an earlier attempt that is in flight. */
     CompletableFuture<ApplyResult> proposeOrJoin(
-            RaftCommand.ClientCommand command, Supplier<CompletableFuture<ApplyResult>> proposal) {
-        if (!(command instanceof RaftCommand.IdempotentWrite write)
-                || RaftCommandCodec.sizeOf(command) < MIN_BYTES) {
+            RaftCommand.ClientCommand command,
+            int sizeBytes,
+            Supplier<CompletableFuture<ApplyResult>> proposal) {
+        if (!(command instanceof RaftCommand.IdempotentWrite write) || sizeBytes < MIN_BYTES) {
             return proposal.get();
         }
         ClientRequestId id = write.id();

@@ -2,7 +2,6 @@ package io.flaredb.server.region;
 
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.List;
@@ -46,6 +45,7 @@ final class ProposalBatcher<T> {
      */
     private record QueuedCommand<T>(
             RaftCommand.ClientCommand command,
+            int sizeBytes,
             T tenure,
             Executor origin,
             CompletableFuture<ApplyResult> outcome) {}
@@ -66,6 +66,7 @@ final class ProposalBatcher<T> {
     /**
      * Proposes a client command.
      *
+     * @param sizeBytes the encoded size of the command
      * @param tenure only commands of the same tenure share an entry
      * @param executor runs the proposal. Commands that are queued before it runs share a batch, so
      *     a direct executor proposes the command immediately.
@@ -74,9 +75,9 @@ final class ProposalBatcher<T> {
      * @throws Error such as a stack overflow in the caller. The command is then not proposed.
      */
     CompletableFuture<ApplyResult> add(
-            RaftCommand.ClientCommand command, T tenure, Executor executor) {
+            RaftCommand.ClientCommand command, int sizeBytes, T tenure, Executor executor) {
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
-        QueuedCommand<T> added = new QueuedCommand<>(command, tenure, executor, outcome);
+        QueuedCommand<T> added = new QueuedCommand<>(command, sizeBytes, tenure, executor, outcome);
         queue.add(added);
         if (!drainScheduled.get() && drainScheduled.compareAndSet(false, true)) {
             try {
@@ -143,7 +144,7 @@ final class ProposalBatcher<T> {
         List<QueuedCommand<T>> batch = new ArrayList<>();
         int bytes = 0;
         for (QueuedCommand<T> next : queue) {
-            bytes += RaftCommandCodec.sizeOf(next.command());
+            bytes += next.sizeBytes();
             if (!batch.isEmpty()
                     && (batch.size() == MAX_COMMANDS
                             || bytes > MAX_BYTES

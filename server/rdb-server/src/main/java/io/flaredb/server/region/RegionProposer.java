@@ -46,6 +46,7 @@ public final class RegionProposer {
     /**
      * Like {@link LeaderTenure#propose}, but batches a client command with concurrent ones.
      *
+     * @param sizeBytes the {@linkplain RaftCommandCodec#sizeOf encoded size} of the command
      * @param tenure the one in which the command was validated
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
      * @param gate not used for the retry of a write that is in flight
@@ -54,6 +55,7 @@ public final class RegionProposer {
      */
     public <R> CompletableFuture<R> propose(
             RaftCommand.ClientCommand entry,
+            int sizeBytes,
             LeaderTenure tenure,
             Executor executor,
             ProposalGate gate,
@@ -69,11 +71,12 @@ public final class RegionProposer {
                                                 ? CompletableFuture.failedFuture(
                                                         RegionErrors.serverIsBusy(
                                                                 RejectionReason.RANGE_CHANGE))
-                                                : batcher.add(entry, tenure, executor));
+                                                : batcher.add(entry, sizeBytes, tenure, executor));
         return pendingProposals.add(
                 () -> {
                     region.checkNotFrozen();
-                    return inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal));
+                    return inFlightWrites.proposeOrJoin(
+                            entry, sizeBytes, () -> gate.submit(proposal));
                 },
                 onComplete,
                 toResult);

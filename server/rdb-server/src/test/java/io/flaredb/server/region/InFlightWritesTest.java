@@ -26,6 +26,7 @@ class InFlightWritesTest {
     private CompletableFuture<ApplyResult> write(ClientRequestId id) {
         return writes.proposeOrJoin(
                 new RaftCommand.IdempotentWrite(id, 0, LARGE_PUT),
+                InFlightWrites.MIN_BYTES,
                 () -> {
                     proposals.add(new CompletableFuture<>());
                     return proposals.getLast();
@@ -84,7 +85,9 @@ class InFlightWritesTest {
                                         new ClientRequestId(1, 1, 1, 1, ClientRequestId.NO_OWNER),
                                         0,
                                         new Command.RawPutAll(List.of(entry))))
-                        .map(part -> inFlight.proposeOrJoin(part, CompletableFuture::new));
+                        .map(part ->
+                                inFlight.proposeOrJoin(
+                                        part, InFlightWrites.MIN_BYTES, CompletableFuture::new));
 
         assertThat(outcomes).doesNotHaveDuplicates();
     }

@@ -8,6 +8,7 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.DedupResult;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -38,8 +39,16 @@ class ProposalBatcherTest {
         return new RaftCommand.Write(new Command.RawPut(Bytes.utf8(key), Bytes.utf8("v")));
     }
 
+    private static CompletableFuture<ApplyResult> add(
+            ProposalBatcher<Integer> batcher,
+            RaftCommand.ClientCommand entry,
+            int tenure,
+            Executor executor) {
+        return batcher.add(entry, RaftCommandCodec.sizeOf(entry), tenure, executor);
+    }
+
     private CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand entry) {
-        return proposals.add(entry, 1, loop);
+        return add(proposals, entry, 1, loop);
     }
 
     private ProposalBatcher<Integer> rejecting() {
@@ -66,7 +75,7 @@ class ProposalBatcherTest {
 
     /** Completes a single write and returns how often it was deferred. */
     private int writeOne(ProposalBatcher<Integer> region) {
-        region.add(put("alone"), 1, Runnable::run);
+        add(region, put("alone"), 1, Runnable::run);
         int count = runDeferred();
         outcomes.getLast().complete(swapped(1));
         return count;
@@ -90,7 +99,7 @@ class ProposalBatcherTest {
 
     @Test
     void proposesImmediatelyWithDirectExecutor() {
-        proposals.add(put("a"), 1, Runnable::run);
+        add(proposals, put("a"), 1, Runnable::run);
 
         assertThat(proposed).containsExactly(put("a"));
     }
@@ -135,7 +144,7 @@ class ProposalBatcherTest {
     void allowsOneDeferredEntryPerRegionWhileStoreIsAtLimit() {
         ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
-            other.add(put(key), 1, Runnable::run);
+            add(other, put(key), 1, Runnable::run);
         }
         for (String key : List.of("e", "f")) {
             add(put(key));
@@ -160,10 +169,10 @@ class ProposalBatcherTest {
     @Test
     void pipelinesEntriesWhileStoreHasCapacity() {
         ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
-        other.add(put("a"), 1, Runnable::run);
+        add(other, put("a"), 1, Runnable::run);
 
         for (String key : List.of("b", "c", "d", "e")) {
-            proposals.add(put(key), 1, Runnable::run);
+            add(proposals, put(key), 1, Runnable::run);
             runDeferred();
         }
 
@@ -177,8 +186,8 @@ class ProposalBatcherTest {
         writeOne(proposals);
         proposed.clear();
 
-        proposals.add(put("a"), 1, Runnable::run);
-        other.add(put("b"), 1, Runnable::run);
+        add(proposals, put("a"), 1, Runnable::run);
+        add(other, put("b"), 1, Runnable::run);
 
         assertThat(proposed).isEmpty();
         runDeferred();
@@ -199,9 +208,9 @@ class ProposalBatcherTest {
     @Test
     void doesNotOvertakeDeferredRegions() {
         ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
-        other.add(put("a"), 1, Runnable::run);
-        proposals.add(put("b"), 1, Runnable::run);
-        other.add(put("c"), 1, Runnable::run);
+        add(other, put("a"), 1, Runnable::run);
+        add(proposals, put("b"), 1, Runnable::run);
+        add(other, put("c"), 1, Runnable::run);
         outcomes.get(0).complete(swapped(1));
         assertThat(proposed).containsExactly(put("a"));
 
@@ -215,12 +224,12 @@ class ProposalBatcherTest {
     void deferredDrainEmptiesQueueWhenProposalsAreRejected() {
         ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
-            other.add(put(key), 1, Runnable::run);
+            add(other, put(key), 1, Runnable::run);
         }
         ProposalBatcher<Integer> rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 1_100; i++) {
-            all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
+            all.add(add(rejecting, put("k" + i), 1, loopTasks::add));
         }
         runLoop();
         assertThat(deferred).hasSize(1);
@@ -247,7 +256,7 @@ class ProposalBatcherTest {
         ProposalBatcher<Integer> rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 5_000; i++) {
-            all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
+            all.add(add(rejecting, put("k" + i), 1, loopTasks::add));
         }
         runLoop();
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
@@ -259,7 +268,7 @@ class ProposalBatcherTest {
         RaftCommand.ClientCommand oversized = put("k".repeat(140_000));
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 50_000; i++) {
-            all.add(rejecting.add(oversized, 1, loopTasks::add));
+            all.add(add(rejecting, oversized, 1, loopTasks::add));
         }
 
         runLoop();
@@ -289,7 +298,7 @@ class ProposalBatcherTest {
                     throw new StackOverflowError("thrown by this test");
                 };
         for (int i = 0; i < 5; i++) {
-            assertThatThrownBy(() -> proposals.add(put("a"), 1, overflowing))
+            assertThatThrownBy(() -> add(proposals, put("a"), 1, overflowing))
                     .isInstanceOf(StackOverflowError.class);
         }
 
@@ -326,8 +335,8 @@ class ProposalBatcherTest {
 
     @Test
     void doesNotBatchCommandsOfDifferentTenures() {
-        proposals.add(put("a"), 2, loop);
-        proposals.add(put("b"), 1, loop);
+        add(proposals, put("a"), 2, loop);
+        add(proposals, put("b"), 1, loop);
         runLoop();
         runDeferred();
         assertThat(proposed).containsExactly(put("a"), put("b"));

@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.kv.RegionError.KindCase;
@@ -199,6 +200,7 @@ class RegionPeerTest {
                         peer.proposer()
                                 .propose(
                                         write,
+                                        RaftCommandCodec.sizeOf(write),
                                         new LeaderTenure(peer, peer.state(), peer.view().bounds()),
                                         executor,
                                         Supplier::get,
