@@ -67,7 +67,8 @@ record EmbeddedWatchTransport(WatchHandler handler, KvSender kv, RetryLoop retry
         }
     }
 
-    private record QueueSink(ResponseQueue<WatchRegionResponse> responses) implements WatchSink {
+    private record QueueSink(ResponseQueue<WatchRegionResponse> responses)
+            implements WatchSink<WatchRegionResponse> {
         @Override
         public boolean isReady() {
             return responses.hasWaitingReader();

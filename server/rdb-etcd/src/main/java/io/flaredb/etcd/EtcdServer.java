@@ -29,6 +29,7 @@ import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.SecondaryPort;
@@ -222,8 +223,9 @@ public final class EtcdServer implements AutoCloseable {
         if (isolated.isDone()) {
             return;
         }
-        node.isolate(namespace, Deadline.after(SPLIT_TIMEOUT))
-                .whenComplete((unused, error) -> {
+        Futures.whenEnded(
+                node.isolate(namespace, Deadline.after(SPLIT_TIMEOUT)),
+                error -> {
                     if (error == null) {
                         isolated.complete(true);
                         return;

@@ -20,8 +20,4 @@ public record EtcdServerOptions(
         @Nullable Retention retention) {
     public static final EtcdServerOptions DEFAULT =
             new EtcdServerOptions(null, null, EtcdRequestLimits.DEFAULT, null);
-
-    public EtcdServerOptions withTls(TlsFiles value) {
-        return new EtcdServerOptions(value, clientUrl, limits, retention);
-    }
 }

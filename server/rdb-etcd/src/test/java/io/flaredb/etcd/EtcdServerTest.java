@@ -193,7 +193,9 @@ class EtcdServerTest {
         var client =
                 new KeySpaceClient(
                         space.cluster().store().node(),
-                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         AtomicInteger checks = new AtomicInteger();
         var leavesDuringTheRead =
                 new RequestContext() {
@@ -222,7 +224,9 @@ class EtcdServerTest {
         var client =
                 new KeySpaceClient(
                         space.cluster().store().node(),
-                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         AtomicInteger checks = new AtomicInteger();
         var stalled =
                 new RequestContext() {
@@ -260,7 +264,10 @@ class EtcdServerTest {
     void limitsTheStreamsOfAKeySpace() throws Exception {
         var keySpace =
                 new KeySpaceClient(
-                        space.cluster().store().node(), EtcdServer.namespaceOf("streams"));
+                        space.cluster().store().node(),
+                        EtcdServer.namespaceOf("streams"),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         var binder =
                 new CallBinder(
                         space.cluster().store().rpc().loops()::current,

@@ -24,6 +24,7 @@ import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.ServerEnvironment;
@@ -238,7 +239,9 @@ class LargeResponseTest {
         var keySpace =
                 new KeySpaceClient(
                         space.cluster().store().node(),
-                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         var response = RangeResponse.newBuilder();
 
         try (HttpClient http =
@@ -273,7 +276,9 @@ class LargeResponseTest {
         var keySpace =
                 new KeySpaceClient(
                         space.cluster().store().node(),
-                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         Deadline busy = Deadline.after(KvProxy.timeoutFor(null).plusMillis(500));
         var queued =
                 new RequestContext() {

@@ -12,6 +12,7 @@ import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -116,6 +117,34 @@ public final class Futures {
         }
     }
 
+    /** Starts a task after a future has succeeded, whatever its result is. */
+    public static <T extends @Nullable Object> CompletableFuture<T> after(
+            CompletableFuture<?> first, Supplier<? extends CompletionStage<T>> next) {
+        return first.thenCompose(result -> next.get());
+    }
+
+    /** Replaces the result of a future, and keeps its failure. */
+public static <T> CompletableFuture<T> thenReturn(CompletableFuture<?> future, T value) { return future.thenApply(result -> value); }
+
+/** Returns a future that succeeds when the given one completes in any way. */
+public static CompletableFuture<Boolean> settled(CompletableFuture<?> future) { return future.handle((result, error) -> true); }
+
+/** Passes a future's failure, or null after a success, to an action. */
+    public static <T extends @Nullable Object> CompletableFuture<T> whenEnded(
+            CompletableFuture<T> future, Consumer<@Nullable Throwable> action) {
+        return future.whenComplete((result, error) -> action.accept(error));
+    }
+
+    /** Completes a future with the arguments of a {@code whenComplete} callback. */
+    public static <T extends @Nullable Object> void complete(
+            CompletableFuture<T> future, T result, @Nullable Throwable error) {
+        if (error == null) {
+            future.complete(result);
+        } else {
+            future.completeExceptionally(error);
+        }
+    }
+
     /** Submits a task, and returns false if the executor rejects it. */
     public static boolean tryExecute(Executor executor, Runnable task) {
         try {
@@ -156,13 +185,7 @@ public final class Futures {
         stage.whenComplete((value, error) ->
                 dispatch(
                         executor,
-                        () -> {
-                            if (error == null) {
-                                result.complete(value);
-                            } else {
-                                result.completeExceptionally(unwrap(error));
-                            }
-                        }));
+                        () -> complete(result, value, error == null ? null : unwrap(error))));
         return result;
     }
 

@@ -25,35 +25,25 @@ import org.jspecify.annotations.Nullable;
  * Executes the lease commands of a key space. Deadlines, owners and grace periods are those of
  * FlareDB's own leases. Unlike there, the end of a lease deletes its keys atomically.
  */
-final class EtcdLeases {
+record EtcdLeases(KeySpaceUpdate update, LeaseCaller caller) {
     private static final long MIN_TTL_SECONDS = 2;
 
-    private final KeySpaceUpdate update;
-    private final LeaseCaller caller;
-
-    EtcdLeases(KeySpaceUpdate update, LeaseCaller caller) {
-        this.update = update;
-        this.caller = caller;
-    }
-
     LeaseGrantResponse grant(LeaseGrantRequest request) {
-        if (request.getTTL() > KeySpaceLayout.MAX_TTL_SECONDS) {
-            throw EtcdError.LEASE_TTL_TOO_LARGE.exception();
-        }
+        EtcdError.LEASE_TTL_TOO_LARGE.throwIf(request.getTTL() > KeySpaceLayout.MAX_TTL_SECONDS);
         LeaseRecord existing = update.reader().lease(request.getID());
         if (existing != null) {
             throw MvccReader.hasEnded(existing)
                     ? new BlockedException(RejectionReason.LARGE_WRITE)
                     : EtcdError.LEASE_EXISTS.exception();
         }
-        long count = update.state().getLeaseCount();
-        if (count >= update.limits().leases()) {
+        long count = update.state.getLeaseCount();
+        if (count >= update.limits.leases()) {
             throw EtcdException.limitExceeded(
                     "the key space has %d leases, which is the maximum; revoke some"
                             .formatted(count));
         }
         long owned = caller.getAdmin() ? 0 : update.reader().leaseCount(caller.getUser());
-        if (owned >= update.limits().leasesPerUser()) {
+        if (owned >= update.limits.leasesPerUser()) {
             throw EtcdException.limitExceeded(
                     "user \"%s\" has %d leases in the key space, which is the maximum; revoke some"
                             .formatted(caller.getUser(), owned));
@@ -85,7 +75,7 @@ final class EtcdLeases {
         }
         if (!tryEnd(id, lease)) {
             throw new BlockedException(
-                    MvccReader.hasPendingWrite(update.state())
+                    MvccReader.hasPendingWrite(update.state)
                             ? RejectionReason.LARGE_WRITE
                             : RejectionReason.LOG_ENTRY_FULL);
         }
@@ -106,9 +96,9 @@ final class EtcdLeases {
             }
             LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
             if (!extended.deadline().hasPassed(nowMillis)) {
-                update.writer().putLease(id, extended);
+                update.writer.putLease(id, extended);
             } else if (!tryEnd(id, lease)) {
-                update.writer().putLease(id, lease);
+                update.writer.putLease(id, lease);
             }
         }
     }
@@ -123,7 +113,7 @@ final class EtcdLeases {
 
     private void restart(long id, long ttlMillis, String owner) {
         var deadline = KeyExpiry.Deadline.after(update.regionTimeMillis(), ttlMillis);
-        update.writer().putLease(id, new LeaseRecord(ttlMillis, deadline, 0, owner));
+        update.writer.putLease(id, new LeaseRecord(ttlMillis, deadline, 0, owner));
     }
 
     /**
@@ -132,20 +122,20 @@ final class EtcdLeases {
      * or if a write is pending.
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
-        EntryAllowance allowance = update.allowance();
-        if (MvccReader.hasPendingWrite(update.state()) || !allowance.tryScanLease(id)) {
+        EntryAllowance allowance = update.allowance;
+        if (MvccReader.hasPendingWrite(update.state) || !allowance.tryScanLease(id)) {
             return false;
         }
         var write = PendingWrite.newBuilder().setLease(id).build();
         var deletion = new LeaseDeletion(update, write, allowance.remainingBytes());
         if (deletion.isComplete()) {
-            deletion.execute(update.state().getRevision() + 1);
+            deletion.execute(update.state.getRevision() + 1);
             return true;
         }
         boolean exceedsWholeAllowance = !allowance.hasUsedMemory();
         allowance.exhaust(); // or each further command could repeat the scan
         if (exceedsWholeAllowance) {
-            update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
+            update.writer.putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
             new SteppedWrite(update).start(write);
         }
         return exceedsWholeAllowance;

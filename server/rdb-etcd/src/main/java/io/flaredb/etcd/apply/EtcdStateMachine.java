@@ -97,8 +97,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
             KeySpaceUpdate update =
                     new KeySpaceUpdate(batch, command.namespace(), limits, allowance);
             try {
-                if (ReplicaChecks.isOutdated(request, update.state())) {
-                    return retain(ReplicaChecks.outdated(update.state()));
+                if (ReplicaChecks.isOutdated(request, update.state)) {
+                    return retain(ReplicaChecks.outdated(update.state));
                 }
                 if (request.getAuthorization().getForbiddenCount() > 0) {
                     for (long lease : ReplicaChecks.leasesOf(request)) {
@@ -107,13 +107,13 @@ public final class EtcdStateMachine implements StateMachineExtension {
                     }
                 }
                 if (command.kind() == Command.Extension.Kind.WRITE) {
-                    SpaceAlarms.checkInactive(update.state());
+                    SpaceAlarms.checkInactive(update.state);
                 }
                 CommandResult.Opaque result = execute(request, update);
                 update.saveState();
                 return result;
             } catch (EtcdException e) {
-                return retain(ReplicaChecks.responseTo(e, request, update.state()));
+                return retain(ReplicaChecks.responseTo(e, request, update.state));
             } catch (EntryAllowance.ExpensiveWriteException ignored) {
                 return retain(KeySpaceResponse.newBuilder().setIsExpensive(true).build());
             }
@@ -121,12 +121,12 @@ public final class EtcdStateMachine implements StateMachineExtension {
 
         private CommandResult.Opaque execute(KeySpaceRequest request, KeySpaceUpdate update) {
             KeySpaceResponse.Builder response = KeySpaceResponse.newBuilder();
-            if (request.hasDueWork() && update.state().getImportId() != 0) {
+            if (request.hasDueWork() && update.state.getImportId() != 0) {
                 throw new BlockedException(
                         RejectionReason.RESTORE); // the scheduler proposes it again
             }
             if (!request.hasImportStep()) {
-                MvccReader.checkNotImporting(update.state());
+                MvccReader.checkNotImporting(update.state);
             }
             EtcdLeases leases = new EtcdLeases(update, request.getCaller());
             switch (request.getRequestCase()) {
@@ -144,36 +144,36 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 case LEASE_RENEWAL ->
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->
-                        response.setAlarm(SpaceAlarms.change(update.state(), request.getAlarm()));
+                        response.setAlarm(SpaceAlarms.change(update.state, request.getAlarm()));
                 case POLICY_CHANGE -> {
                     new PolicyExecutor(update).execute(request.getPolicyChange());
-                    response.setPolicyVersion(ReplicaChecks.versionOf(update.state()));
+                    response.setPolicyVersion(ReplicaChecks.versionOf(update.state));
                 }
                 case DUE_WORK -> doDueWork(request.getDueWork(), leases, update);
                 default ->
                         throw new IllegalArgumentException(
                                 "request is " + request.getRequestCase() + "; it must be a write");
             }
-            return retain(response.setRevision(update.state().getRevision()).build());
+            return retain(response.setRevision(update.state.getRevision()).build());
         }
 
         private static void doDueWork(DueWork work, EtcdLeases leases, KeySpaceUpdate update) {
             leases.expire(work);
             // Due leases also advance the write, because they wait for it.
-            if (MvccReader.hasPendingWrite(update.state())) {
+            if (MvccReader.hasPendingWrite(update.state)) {
                 new SteppedWrite(update).resume();
             } else if (work.getSweep()) {
                 new HistorySweeper(update).step(work.getHeldRevision());
             }
             if (work.getSweep()) {
                 // Only a write puts the record back in the leader's deadline queue.
-                update.writer().putState(update.state().build());
+                update.writer.putState(update.state.build());
             }
         }
 
         /** A large response is left to a replay on a read thread, which only the leader runs. */
         private CommandResult.Opaque write(KeySpaceRequest request, KeySpaceUpdate update) {
-            long revision = update.state().getRevision();
+            long revision = update.state.getRevision();
             KeySpaceResponse response = update.write(request, responseReads);
 
             Bytes details =

@@ -31,7 +31,7 @@ final class HistorySweeper {
 
     HistorySweeper(KeySpaceUpdate update) {
         this.update = update;
-        this.state = update.state();
+        this.state = update.state;
     }
 
     void compact(CompactionRequest request) {
@@ -73,7 +73,7 @@ final class HistorySweeper {
                     .setSweepDeadlineMs(update.regionTimeMillis() + POSTPONE_MILLIS);
             return;
         }
-        ApplyLimits limits = update.limits();
+        ApplyLimits limits = update.limits;
         List<KeyChange> changes = new ArrayList<>();
         long[] sizeBytes = {0};
         BooleanSupplier hasRoom =
@@ -87,7 +87,7 @@ final class HistorySweeper {
                             sizeBytes[0] += change.getKey().size() + change.getValue().size();
                             return hasRoom.getAsBoolean();
                         });
-        changes.forEach(change -> update.writer().sweep(change, target));
+        changes.forEach(change -> update.writer.sweep(change, target));
         boolean isDone = hasRoom.getAsBoolean();
         ChangePosition next =
                 isDone

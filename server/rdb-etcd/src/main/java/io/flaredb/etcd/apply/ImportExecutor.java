@@ -21,7 +21,7 @@ import java.util.concurrent.TimeUnit;
 record ImportExecutor(KeySpaceUpdate update) {
     /** Returns the counters after the step. */
     KeySpaceState execute(ImportStep step) {
-        KeySpaceState.Builder state = update.state();
+        KeySpaceState.Builder state = update.state;
         // The revision changes if a recovery has lost steps.
         if (!step.hasBegin()
                 && (state.getImportId() != step.getId()
@@ -43,14 +43,14 @@ record ImportExecutor(KeySpaceUpdate update) {
     }
 
     private void begin(ImportStep step) {
-        KeySpaceState.Builder state = update.state();
+        KeySpaceState.Builder state = update.state;
         if (state.getImportId() == 0 && !update.reader().isUntouched()) {
             throw rejected(
                     "the %s holds data or history, or has had leases, users or roles; import into a new key space, because the import also copies the users"
                             .formatted(update.reader().layout().namespace()));
         }
         long versionBase = state.getVersionBase(); // only a later increase moves the revision
-        update.writer().clear();
+        update.writer.clear();
         state.clear()
                 .setVersionBase(versionBase)
                 .setImportId(step.getId())
@@ -58,13 +58,13 @@ record ImportExecutor(KeySpaceUpdate update) {
                 .setRevision(step.getRevision())
                 .setCompactRevision(step.getRevision())
                 .setSweepRevision(step.getRevision());
-        update.writer().putState(state.build());
+        update.writer.putState(state.build());
     }
 
     private void putLeases(ImportedLeases leases) {
-        if (update.state().getLeaseCount() + leases.getLeasesCount() > update.limits().leases()) {
+        if (update.state.getLeaseCount() + leases.getLeasesCount() > update.limits.leases()) {
             throw EtcdException.limitExceeded(
-                    "the source has too many leases; the maximum is " + update.limits().leases());
+                    "the source has too many leases; the maximum is " + update.limits.leases());
         }
         for (LeaseGrantRequest lease : leases.getLeasesList()) {
             long ttlMillis =
@@ -87,18 +87,18 @@ record ImportExecutor(KeySpaceUpdate update) {
                 putLeaseIfAbsent(
                         entry.getLease(), new LeaseRecord(1, new KeyExpiry.Deadline(0), 0, ""));
             }
-            update.writer().putImported(entry, ordinal++);
+            update.writer.putImported(entry, ordinal++);
         }
     }
 
     private void putLeaseIfAbsent(long id, LeaseRecord lease) {
         if (update.reader().lease(id) == null) {
-            update.writer().putLease(id, lease);
+            update.writer.putLease(id, lease);
             update.countLease(lease.owner(), 1);
         }
     }
 
     private static EtcdException rejected(String message) {
-        return new EtcdException(Status.FAILED_PRECONDITION.withDescription(message));
+        return new EtcdException(Status.FAILED_PRECONDITION, message);
     }
 }

@@ -22,11 +22,13 @@ import org.jspecify.annotations.Nullable;
 /** The execution of one command in a key space. A command that throws has no effect. */
 final class KeySpaceUpdate {
     private final StorageBatch batch;
-    private final ApplyLimits limits;
-    private final EntryAllowance allowance;
-    private final MvccWriter writer;
+    final ApplyLimits limits;
+    final EntryAllowance allowance;
+    final MvccWriter writer;
     private final KeySpaceState before;
-    private final KeySpaceState.Builder state;
+
+    /** The counters, which the command may change. */
+    final KeySpaceState.Builder state;
 
     KeySpaceUpdate(
             StorageBatch batch, Namespace namespace, ApplyLimits limits, EntryAllowance allowance) {
@@ -40,23 +42,6 @@ final class KeySpaceUpdate {
 
     MvccReader reader() {
         return writer.reader();
-    }
-
-    MvccWriter writer() {
-        return writer;
-    }
-
-    ApplyLimits limits() {
-        return limits;
-    }
-
-    EntryAllowance allowance() {
-        return allowance;
-    }
-
-    /** Returns the counters, which the command may change. */
-    KeySpaceState.Builder state() {
-        return state;
     }
 
     long regionTimeMillis() {

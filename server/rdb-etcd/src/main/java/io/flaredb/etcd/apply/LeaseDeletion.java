@@ -41,16 +41,14 @@ final class LeaseDeletion {
 
     /** Returns the rest of the deletion, or null if it has ended. */
     @Nullable PendingWrite execute(long revision) {
-        update.allowance().use(costBytes);
+        update.allowance.use(costBytes);
         var position = new ChangePosition(revision, write.getOrdinal());
         for (ByteString key : keys) {
-            update.writer()
-                    .delete(
-                            position,
-                            require(
-                                    update.reader()
-                                            .get(key, ChangePosition.startOf(Long.MAX_VALUE)),
-                                    "a key of a lease"));
+            update.writer.delete(
+                    position,
+                    require(
+                            update.reader().get(key, ChangePosition.startOf(Long.MAX_VALUE)),
+                            "a key of a lease"));
             position = position.next();
         }
         if (!isComplete()) {
@@ -61,7 +59,7 @@ final class LeaseDeletion {
         }
         update.publish(position);
         update.countLease(require(update.reader().lease(write.getLease()), "a lease").owner(), -1);
-        update.writer().deleteLease(write.getLease());
+        update.writer.deleteLease(write.getLease());
         return null;
     }
 

@@ -40,7 +40,7 @@ final class PolicyExecutor {
     PolicyExecutor(KeySpaceUpdate update) {
         this.update = update;
         before = update.reader().policy();
-        number = update.state().getPolicyNumber() + 1;
+        number = update.state.getPolicyNumber() + 1;
         policy = before.toBuilder().clearUsers().clearRoles().setRevision(before.getRevision() + 1);
         before.getUsersList().forEach(user -> users.put(user.getName(), user));
         before.getRolesList().forEach(role -> roles.put(role.getName(), role));
@@ -84,10 +84,10 @@ final class PolicyExecutor {
                     "the users and roles would have %d bytes; the maximum is %d"
                             .formatted(after.getSerializedSize(), PolicyValidator.MAX_BYTES));
         }
-        update.writer().putPolicy(after);
-        update.state().setPolicyNumber(number).setAuthEnabled(after.getEnabled());
+        update.writer.putPolicy(after);
+        update.state.setPolicyNumber(number).setAuthEnabled(after.getEnabled());
         if (withdrawsAccess && (before.getEnabled() || after.getEnabled())) {
-            update.state().setRevocationNumber(number);
+            update.state.setRevocationNumber(number);
         }
     }
 
@@ -97,7 +97,7 @@ final class PolicyExecutor {
             if (root == null) {
                 throw EtcdError.ROOT_USER_MISSING.exception();
             }
-            require(root.getRolesList().contains(Policy.ROOT), EtcdError.ROOT_ROLE_MISSING);
+            EtcdError.ROOT_ROLE_MISSING.throwIf(!root.getRolesList().contains(Policy.ROOT));
             policy.setEnabled(true).setTokenKey(tokenKey).setRevision(before.getRevision());
             save();
         }
@@ -111,9 +111,9 @@ final class PolicyExecutor {
     }
 
     private void addUser(User user) {
-        require(!user.getName().isEmpty(), EtcdError.USER_EMPTY);
+        EtcdError.USER_EMPTY.throwIf(user.getName().isEmpty());
         PolicyValidator.checkLength(user.getName());
-        require(!users.containsKey(user.getName()), EtcdError.USER_EXISTS);
+        EtcdError.USER_EXISTS.throwIf(users.containsKey(user.getName()));
         users.put(user.getName(), user.toBuilder().setPasswordVersion(number).build());
         withdrawsAccess = false;
         save();
@@ -121,7 +121,7 @@ final class PolicyExecutor {
 
     private void deleteUser(String name) {
         protectRoot(name.equals(Policy.ROOT));
-        require(users.remove(name) != null, EtcdError.USER_NOT_FOUND);
+        EtcdError.USER_NOT_FOUND.throwIf(users.remove(name) == null);
         save();
     }
 
@@ -137,7 +137,7 @@ final class PolicyExecutor {
     private void grantRole(AuthUserGrantRoleRequest request) {
         User.Builder user = user(request.getUser());
         String role = request.getRole();
-        require(role.equals(Policy.ROOT) || roles.containsKey(role), EtcdError.ROLE_NOT_FOUND);
+        EtcdError.ROLE_NOT_FOUND.throwIf(!role.equals(Policy.ROOT) && !roles.containsKey(role));
         if (!user.getRolesList().contains(role)) {
             List<String> granted =
                     user.addRoles(role).getRolesList().stream()
@@ -152,7 +152,7 @@ final class PolicyExecutor {
     private void revokeRole(AuthUserRevokeRoleRequest request) {
         protectRoot(request.getName().equals(Policy.ROOT) && request.getRole().equals(Policy.ROOT));
         User user = user(request.getName()).build();
-        require(user.getRolesList().contains(request.getRole()), EtcdError.ROLE_NOT_GRANTED);
+        EtcdError.ROLE_NOT_GRANTED.throwIf(!user.getRolesList().contains(request.getRole()));
         users.put(user.getName(), without(request.getRole(), user));
         save();
     }
@@ -164,9 +164,9 @@ final class PolicyExecutor {
     }
 
     private void addRole(String name) {
-        require(!name.isEmpty(), EtcdError.ROLE_EMPTY);
+        EtcdError.ROLE_EMPTY.throwIf(name.isEmpty());
         PolicyValidator.checkLength(name);
-        require(!roles.containsKey(name), EtcdError.ROLE_EXISTS);
+        EtcdError.ROLE_EXISTS.throwIf(roles.containsKey(name));
         roles.put(name, Role.newBuilder().setName(name).build());
         withdrawsAccess = false;
         save();
@@ -174,19 +174,18 @@ final class PolicyExecutor {
 
     private void deleteRole(String name) {
         protectRoot(name.equals(Policy.ROOT));
-        require(roles.remove(name) != null, EtcdError.ROLE_NOT_FOUND);
+        EtcdError.ROLE_NOT_FOUND.throwIf(roles.remove(name) == null);
         users.replaceAll((unused, user) -> without(name, user));
         save();
     }
 
     /** A permission for the same range is replaced. */
     private void grantPermission(AuthRoleGrantPermissionRequest request) {
-        require(request.hasPerm(), EtcdError.PERMISSION_NOT_GIVEN);
+        EtcdError.PERMISSION_NOT_GIVEN.throwIf(!request.hasPerm());
         Permission added = request.getPerm();
-        require(
-                !added.getKey().isEmpty()
-                        && !KeySpaceLayout.rangeOf(added.getKey(), added.getRangeEnd()).isEmpty(),
-                EtcdError.INVALID_AUTH_MANAGEMENT);
+        EtcdError.INVALID_AUTH_MANAGEMENT.throwIf(
+                added.getKey().isEmpty()
+                        || KeySpaceLayout.rangeOf(added.getKey(), added.getRangeEnd()).isEmpty());
         List<Permission> permissions = permissionsOf(request.getName());
         withdrawsAccess = remove(permissions, added.getKey(), added.getRangeEnd());
         permissions.add(added);
@@ -196,9 +195,8 @@ final class PolicyExecutor {
 
     private void revokePermission(AuthRoleRevokePermissionRequest request) {
         List<Permission> permissions = permissionsOf(request.getRole());
-        require(
-                remove(permissions, request.getKey(), request.getRangeEnd()),
-                EtcdError.PERMISSION_NOT_GRANTED);
+        EtcdError.PERMISSION_NOT_GRANTED.throwIf(
+                !remove(permissions, request.getKey(), request.getRangeEnd()));
         saveRole(request.getRole(), permissions);
     }
 
@@ -230,12 +228,6 @@ final class PolicyExecutor {
     }
 
     private void protectRoot(boolean affectsRoot) {
-        require(!affectsRoot || !before.getEnabled(), EtcdError.INVALID_AUTH_MANAGEMENT);
-    }
-
-    private static void require(boolean condition, EtcdError error) {
-        if (!condition) {
-            throw error.exception();
-        }
+        EtcdError.INVALID_AUTH_MANAGEMENT.throwIf(affectsRoot && before.getEnabled());
     }
 }

@@ -14,7 +14,7 @@ record RetentionExecutor(KeySpaceUpdate update) {
     private static final int SAMPLES_PER_RETENTION = 10;
 
     void execute(Retention retention) {
-        KeySpaceState.Builder state = update.state();
+        KeySpaceState.Builder state = update.state;
         // Revision 1 has no changes, and a new key space must stay untouched for an import.
         long oldest = Math.max(1, state.getCompactRevision());
         if (state.getRevision() == oldest) {
@@ -36,7 +36,7 @@ record RetentionExecutor(KeySpaceUpdate update) {
      * revision or 0.
      */
     private long advanceSamples(long ageMillis) {
-        KeySpaceState.Builder state = update.state();
+        KeySpaceState.Builder state = update.state;
         long now = update.regionTimeMillis();
         RevisionSample last = Iterables.getLast(state.getSamplesList(), null);
         if (last == null

@@ -18,9 +18,7 @@ final class SpaceAlarms {
 
     /** Rejects a command that adds data while an alarm is active. */
     static void checkInactive(KeySpaceState.Builder state) {
-        if (state.getAlarmedMembersCount() > 0) {
-            throw EtcdError.NO_SPACE.exception();
-        }
+        EtcdError.NO_SPACE.throwIf(state.getAlarmedMembersCount() > 0);
     }
 
     /** Activates or deactivates an alarm, and returns it unless there was none to deactivate. */

@@ -45,7 +45,7 @@ final class SteppedWrite {
 
     SteppedWrite(KeySpaceUpdate update) {
         this.update = update;
-        this.state = update.state();
+        this.state = update.state;
     }
 
     /** Throws {@link BlockedException} if a write must be proposed again later. */
@@ -78,7 +78,7 @@ final class SteppedWrite {
     }
 
     private void store(PendingWrite rest) {
-        update.writer().putPendingWrite(rest);
+        update.writer.putPendingWrite(rest);
         rest.getOperationsList().stream()
                 .map(SteppedWrite::rangeOf)
                 .reduce(Range::span)
@@ -100,7 +100,7 @@ final class SteppedWrite {
         PendingWrite rest =
                 write.getLease() == 0
                         ? step(write, revision)
-                        : new LeaseDeletion(update, write, update.limits().stepBytes())
+                        : new LeaseDeletion(update, write, update.limits.stepBytes())
                                 .execute(revision);
         if (rest == null) {
             finish();
@@ -110,7 +110,7 @@ final class SteppedWrite {
     }
 
     private void finish() {
-        update.writer().deletePendingWrite();
+        update.writer.deletePendingWrite();
         new HistorySweeper(update).restartDelayFor(state.getWriteRevision());
         state.clearWriteStartMs()
                 .clearWriteRevision()
@@ -168,17 +168,17 @@ final class SteppedWrite {
             if (next.hasRequestPut()) {
                 KeyVersion previous = reader.get(next.getRequestPut().getKey(), position);
                 costBytes += TxnRunner.costOfKeeping(next.getRequestPut(), previous);
-                update.writer().put(position, next.getRequestPut(), previous);
+                update.writer.put(position, next.getRequestPut(), previous);
                 position = position.next();
             } else {
                 for (KeyVersion each :
                         nextKeys(reader, next.getRequestDeleteRange(), operations::addFirst)) {
-                    update.writer().delete(position, each);
+                    update.writer.delete(position, each);
                     position = position.next();
                 }
             }
         }
-        update.allowance().use(costBytes);
+        update.allowance.use(costBytes);
 
         update.publish(position);
         if (operations.isEmpty()) {
@@ -214,6 +214,6 @@ final class SteppedWrite {
     }
 
     private boolean hasCapacity() {
-        return costBytes < update.limits().stepBytes();
+        return costBytes < update.limits.stepBytes();
     }
 }

@@ -11,7 +11,6 @@ import com.google.common.hash.HashFunction;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.RejectionReason;
-import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
@@ -98,8 +97,7 @@ public final class Passwords {
     /** Hashes a new password. Throws {@link EtcdException} if too many calls are waiting. */
     public CompletableFuture<ByteString> hash(ByteString password, RequestContext call) {
         if (password.size() > MAX_PASSWORD_BYTES) {
-            throw new EtcdException(
-                    Status.UNKNOWN.withDescription("bcrypt: password length exceeds 72 bytes"));
+            throw new EtcdException(Status.UNKNOWN, "bcrypt: password length exceeds 72 bytes");
         }
         byte[] salt = newKey().substring(0, SALT_BYTES).toByteArray();
         return run(
@@ -161,7 +159,7 @@ public final class Passwords {
         int share = total < maxWaiting / 2 ? maxWaiting / 4 : 1;
         boolean isReserved = waiting.size() < maxWaiting / 64;
         if (!isReserved && (total >= maxWaiting || waiting.count(source) >= share)) {
-            throw new EtcdException(EtcdError.tooManyRequests(RejectionReason.LOGIN_QUEUE));
+            throw new EtcdException(RejectionReason.LOGIN_QUEUE);
         }
         capacity.waiting().incrementAndGet();
         waiting.add(source);

@@ -92,7 +92,8 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
                                         each,
                                         keysOnly
                                                 ? null
-                                                : ValueExcerpt.preview(bytesOf(each.getValue()))))
+                                                : ValueExcerpt.preview(
+                                                        ByteStrings.toBytes(each.getValue()))))
                         .toList();
             }
         }
@@ -106,7 +107,8 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
                 .getKvsList()
                 .stream()
                 .findFirst()
-                .map(each -> keyOf(each, ValueExcerpt.forEditor(bytesOf(each.getValue()))));
+                .map(each ->
+                        keyOf(each, ValueExcerpt.forEditor(ByteStrings.toBytes(each.getValue()))));
     }
 
     @Override
@@ -121,7 +123,7 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
     public Optional<LeaseDetails> lease(long id) {
         LeasePage page = read(LeasePageRequest.newBuilder().setFromId(id).setWithKeys(true));
         List<Bytes> keys =
-                page.getKeysList().stream().limit(PAGE_SIZE).map(KeySpaceBrowser::bytesOf).toList();
+                page.getKeysList().stream().limit(PAGE_SIZE).map(ByteStrings::toBytes).toList();
         return leasesOf(page).stream()
                 .findFirst()
                 .map(lease -> new LeaseDetails(lease, keys, page.getKeysCount() > PAGE_SIZE));
@@ -152,7 +154,7 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
 
     private static Key keyOf(KeyValue entry, @Nullable ValueExcerpt value) {
         return new Key(
-                bytesOf(entry.getKey()),
+                ByteStrings.toBytes(entry.getKey()),
                 entry.getVersion(),
                 entry.getCreateRevision(),
                 entry.getModRevision(),
@@ -173,9 +175,5 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
 
     private static ByteString boundOf(Bytes key) {
         return key.isEmpty() ? KeySpaceLayout.ZERO_BYTE : ByteStrings.toProto(key);
-    }
-
-    private static Bytes bytesOf(ByteString bytes) {
-        return Bytes.wrap(bytes.toByteArray());
     }
 }

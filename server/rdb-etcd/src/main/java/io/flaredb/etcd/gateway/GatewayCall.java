@@ -154,12 +154,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
                     .execute(() ->
                             responder
                                     .sendPiece(piece)
-                                    .addListener(write -> {
-                                        var unused =
-                                                write.isSuccess()
-                                                        ? sent.complete(true)
-                                                        : sent.completeExceptionally(write.cause());
-                                    }));
+                                    .addListener(write -> Futures.complete(sent, true, write.cause())));
             awaitSent.accept(sent);
         }
     }

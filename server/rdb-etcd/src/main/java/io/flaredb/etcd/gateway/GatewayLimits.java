@@ -17,8 +17,6 @@ public record GatewayLimits(
     /** The average name and punctuation of a field. */
     private static final int FIELD_BYTES = 16;
 
-    public static final GatewayLimits DEFAULT = of(EtcdRequestLimits.DEFAULT);
-
     /** A body fits the largest request in Base64, and the names of a large transaction's fields. */
     public static GatewayLimits of(EtcdRequestLimits requests) {
         return new GatewayLimits(

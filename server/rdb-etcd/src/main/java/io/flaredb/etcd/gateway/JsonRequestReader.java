@@ -164,7 +164,6 @@ final class JsonRequestReader {
     }
 
     private static EtcdException invalid(String problem) {
-        return new EtcdException(
-                Status.INVALID_ARGUMENT.withDescription("cannot decode the request: " + problem));
+        return new EtcdException(Status.INVALID_ARGUMENT, "cannot decode the request: " + problem);
     }
 }

@@ -24,14 +24,8 @@ import io.grpc.ServerServiceDefinition;
 import java.util.function.Consumer;
 
 /** Serves etcd's {@code Election} service. Thread-safe. */
-public final class EtcdElectionService implements BindableService {
+public record EtcdElectionService(RecipeRunner runner) implements BindableService {
     private static final String NOT_LEADER = "election: not leader";
-
-    private final RecipeRunner runner;
-
-    public EtcdElectionService(RecipeRunner runner) {
-        this.runner = runner;
-    }
 
     @Override
     public ServerServiceDefinition bindService() {

@@ -11,12 +11,7 @@ import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
 
 /** Serves etcd's {@code Lock} service. Thread-safe. */
-public final class EtcdLockService implements BindableService {
-    private final RecipeRunner runner;
-
-    public EtcdLockService(RecipeRunner runner) {
-        this.runner = runner;
-    }
+public record EtcdLockService(RecipeRunner runner) implements BindableService {
 
     @Override
     public ServerServiceDefinition bindService() {

@@ -15,6 +15,7 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.KvResponse;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.MemoryBudget;
@@ -89,7 +90,7 @@ final class RecipeCall {
                         + (sizeBytes > UNCOUNTED_BYTES ? 2L * sizeBytes : 0)
                         - memory.sizeBytes();
         if (growthBytes > 0 && !memory.tryAdd(growthBytes)) {
-            throw new EtcdException(EtcdError.tooManyRequests(RejectionReason.WAIT_MEMORY));
+            throw new EtcdException(RejectionReason.WAIT_MEMORY);
         }
     }
 
@@ -106,7 +107,7 @@ final class RecipeCall {
 
     /** Returns an error that etcd reports with the code UNKNOWN. */
     static EtcdException error(String message) {
-        return new EtcdException(Status.UNKNOWN.withDescription(message));
+        return new EtcdException(Status.UNKNOWN, message);
     }
 
     /** Returns the given lease, or grants one if it is 0. */
@@ -160,7 +161,7 @@ final class RecipeCall {
     }
 
     private void await(CompletableFuture<?> future) {
-        future.whenComplete((unused2, unused3) -> wake());
+        Futures.always(future, this::wake);
         awaitUntil(future::isDone);
     }
 

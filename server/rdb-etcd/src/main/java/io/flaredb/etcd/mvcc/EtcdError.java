@@ -64,6 +64,13 @@ public enum EtcdError {
         return new EtcdException(status);
     }
 
+    /** Throws this error if a condition holds. */
+    public void throwIf(boolean condition) {
+        if (condition) {
+            throw exception();
+        }
+    }
+
     public boolean isCauseOf(Throwable failure) {
         return Objects.equals(
                 status().getDescription(), Status.fromThrowable(failure).getDescription());

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.mvcc;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RequestError;
 import io.grpc.Status;
@@ -14,13 +15,22 @@ public final class EtcdException extends StatusRuntimeException {
         super(status);
     }
 
+    public EtcdException(Status code, String description) {
+        this(code.withDescription(description));
+    }
+
+    /** Creates etcd's "too many requests", with the reason for the store's counters. */
+    public EtcdException(RejectionReason reason) {
+        this(EtcdError.tooManyRequests(reason));
+    }
+
     public EtcdException(RequestError error) {
         this(Status.fromCodeValue(error.getCode()).withDescription(error.getMessage()));
     }
 
     /** Reports that a request exceeds a limit that etcd does not have. */
     public static EtcdException limitExceeded(String message) {
-        return new EtcdException(Status.RESOURCE_EXHAUSTED.withDescription(LIMIT_PREFIX + message));
+        return new EtcdException(Status.RESOURCE_EXHAUSTED, LIMIT_PREFIX + message);
     }
 
     public KeySpaceResponse toResponse() {

@@ -23,6 +23,7 @@ import io.flaredb.storage.engine.ExtensionReader;
 import io.grpc.Status;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.BiPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.ObjLongConsumer;
@@ -123,8 +124,8 @@ public final class MvccReader {
 
     /** Lets an exhausted meter throw before the next read, which may be large. */
     void checkLimit() {
-        if (storage instanceof MeteredReader(var unused, var costBytes)) {
-            costBytes.accept(0);
+        if (storage instanceof MeteredReader metered) {
+            metered.costBytes().accept(0);
         }
     }
 
@@ -168,16 +169,13 @@ public final class MvccReader {
 
     /** Returns the rest of the pending write, which is empty if there is none. */
     public PendingWrite pendingWrite() {
-        byte[] stored = storage.get(layout.pendingWrite());
-        return stored == null
-                ? PendingWrite.getDefaultInstance()
-                : parse(PendingWrite.parser(), stored);
+        return readOrEmpty(layout.pendingWrite(), PendingWrite.parser());
     }
 
     /** Throws {@link EtcdException} if the key space has only a part of an import. */
     public static void checkNotImporting(KeySpaceStateOrBuilder state) {
         if (state.getImportId() != 0) {
-            throw new EtcdException(Status.UNAVAILABLE.withDescription(IMPORTING));
+            throw new EtcdException(Status.UNAVAILABLE, IMPORTING);
         }
     }
 
@@ -416,16 +414,17 @@ public final class MvccReader {
     }
 
     public AuthPolicy policy() {
-        byte[] stored = storage.get(layout.policy());
-        return stored == null
-                ? AuthPolicy.getDefaultInstance()
-                : parse(AuthPolicy.parser(), stored);
+        return readOrEmpty(layout.policy(), AuthPolicy.parser());
     }
 
     /** Returns the number of a user's leases. */
     public long leaseCount(String owner) {
-        byte[] stored = storage.get(layout.leaseCount(owner));
-        return stored == null ? 0 : parse(Int64Value.parser(), stored).getValue();
+        return readOrEmpty(layout.leaseCount(owner), Int64Value.parser()).getValue();
+    }
+
+    /** Returns a record, or the default instance of its message if it is absent. */
+    private <M> M readOrEmpty(Bytes key, Parser<M> parser) {
+        return parse(parser, Objects.requireNonNullElse(storage.get(key), new byte[0]));
     }
 
     /** Visits the live leases. */

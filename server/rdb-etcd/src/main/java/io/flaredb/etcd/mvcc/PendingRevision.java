@@ -1,10 +1,10 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
+import io.flaredb.rpc.ByteStrings;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,10 +21,7 @@ public record PendingRevision(long revision, @Nullable KeyRange lockedKeys, long
         if (!MvccReader.hasPendingWrite(state)) {
             return NONE;
         }
-        var keys =
-                new KeyRange(
-                        Bytes.wrap(state.getWriteStartKey().toByteArray()),
-                        Bytes.wrap(state.getWriteEndKey().toByteArray()));
+        var keys = ByteStrings.toRange(state.getWriteStartKey(), state.getWriteEndKey());
         return new PendingRevision(
                 state.getWriteRevision(),
                 state.getWriteLease() == 0 ? keys : null,

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.mvcc;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -115,7 +116,7 @@ public final class RangeQuery {
                     }
                     hasStoppedEarly = matches == limit();
                     if (!hasStoppedEarly) {
-                        var unused = kept.size() == matches && tryKeep(each);
+                        if (kept.size() == matches) { tryKeep(each); }
                         measure(each);
                     }
                     return !hasStoppedEarly;
@@ -204,7 +205,8 @@ public final class RangeQuery {
         return bytes <= maxBytes || entries <= (maxBytes > 0 ? 1 : 0);
     }
 
-    private boolean tryKeep(KeyVersion version) {
+    @CanIgnoreReturnValue
+private boolean tryKeep(KeyVersion version) {
         if (!fits(kept.size() + 1, keptBytes + sizeOf(version))) {
             return false;
         }

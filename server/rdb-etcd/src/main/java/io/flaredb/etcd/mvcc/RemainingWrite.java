@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.rpc.ByteStrings;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
@@ -47,7 +48,9 @@ final class RemainingWrite {
         this.position = new ChangePosition(revision, write.getOrdinal());
         for (RequestOp operation : write.getOperationsList()) {
             if (operation.hasRequestPut()) {
-                puts.put(bytesOf(operation.getRequestPut().getKey()), operation.getRequestPut());
+                puts.put(
+                        ByteStrings.toBytes(operation.getRequestPut().getKey()),
+                        operation.getRequestPut());
             } else {
                 var deletion = operation.getRequestDeleteRange();
                 Range<Bytes> keys =
@@ -59,17 +62,13 @@ final class RemainingWrite {
         }
     }
 
-    private static Bytes bytesOf(ByteString key) {
-        return Bytes.wrap(key.toByteArray());
-    }
-
     boolean isComputed(KeyChange change) {
         return ChangePosition.of(change).equals(position);
     }
 
     /** Returns the head of a key after the write, given its stored head. */
     @Nullable KeyChange headOf(ByteString key, @Nullable KeyChange storedHead) {
-        Bytes name = bytesOf(key);
+        Bytes name = ByteStrings.toBytes(key);
         KeyChange head = storedHead;
         if (head != null
                 && head.getVersion() != 0
@@ -96,7 +95,7 @@ final class RemainingWrite {
 
     /** Returns the value of a remaining put. */
     ByteString valueOf(ByteString key) {
-        PutRequest put = Objects.requireNonNull(puts.get(bytesOf(key)));
+        PutRequest put = Objects.requireNonNull(puts.get(ByteStrings.toBytes(key)));
         return put.getIgnoreValue()
                 ? stored.value(new KeyVersion(key, Objects.requireNonNull(stored.head(key))))
                 : put.getValue();

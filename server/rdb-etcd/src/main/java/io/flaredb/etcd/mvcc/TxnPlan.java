@@ -73,12 +73,8 @@ public record TxnPlan(boolean succeeded, List<RequestOp> operations, List<TxnPla
 
     /** Throws an {@link EtcdException} unless a revision is within the given ones. */
     public static void checkRevision(long revision, long oldest, long current) {
-        if (revision > current) {
-            throw EtcdError.FUTURE_REVISION.exception();
-        }
-        if (revision < oldest) {
-            throw EtcdError.COMPACTED.exception();
-        }
+        EtcdError.FUTURE_REVISION.throwIf(revision > current);
+        EtcdError.COMPACTED.throwIf(revision < oldest);
     }
 
     /**

@@ -10,6 +10,7 @@ import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.mvcc.ResponseEntries;
 import io.flaredb.etcd.mvcc.TxnPlan;
@@ -21,11 +22,13 @@ import io.flaredb.etcd.proto.HistoryHold;
 import io.flaredb.etcd.proto.KeyPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.ExtensionStorage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -39,14 +42,16 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
 
     ExtensionOperation range(Permissions permissions, RangeRequest range) {
         KeySpaceReads.Query query =
-                (reader, state, unused, unused2) -> {
+                view -> {
+                    KeySpaceState state = view.state();
                     if (range.getRevision() > 0) {
                         TxnPlan.checkRevision(
                                 range.getRevision(),
                                 state.getCompactRevision(),
                                 state.getRevision());
                     }
-                    var entries = ResponseEntries.ofRead(reader, counts.on(reader, state));
+                    var entries =
+                            ResponseEntries.ofRead(view.reader(), counts.on(view.reader(), state));
                     return KeySpaceResponse.newBuilder()
                             .setRange(
                                     entries.read(
@@ -74,14 +79,14 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         EtcdValidator.check(range);
         return reads.snapshotRead(
                 permissions,
-                (reader, state, unused, responseBytes) -> {
+                view -> {
                     int pageBytes = RangeQuery.pageBytesOf(range);
-                    responseBytes.accept(pageBytes);
+                    view.responseBytes().accept(pageBytes);
                     var query =
                             new RangeQuery(
-                                    reader,
+                                    view.reader(),
                                     range,
-                                    ChangePosition.after(state.getRevision()),
+                                    ChangePosition.after(view.state().getRevision()),
                                     pageBytes);
                     return KeySpaceResponse.newBuilder()
                             .setRange(
@@ -97,7 +102,9 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         return holdingRead(
                 permissions,
                 request.getReplayRevision(),
-                (reader, state, unused, unused2) -> {
+                view -> {
+                    MvccReader reader = view.reader();
+                    KeySpaceState state = view.state();
                     boolean isReplay = request.getReplayRevision() != 0;
                     if (request.getReplayRevision() == state.getWriteRevision() - 1) {
                         KeySpaceReads.checkNoPendingWrite(state);
@@ -124,9 +131,11 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
             Permissions permissions, long replayRevision, KeySpaceReads.Query query) {
         return reads.snapshotRead(
                 permissions,
-                (reader, state, region, responseBytes) -> {
+                view -> {
+                    KeySpaceState state = view.state();
+                    RegionPeer region = view.region();
                     HistoryHolds holds = HistoryHolds.of(storage, region.scheduler());
-                    Namespace namespace = reader.layout().namespace();
+                    Namespace namespace = view.reader().layout().namespace();
                     long id = holds.newId();
                     holds.hold(
                             id,
@@ -137,8 +146,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                             region.scheduler().nanoTime());
                     OptionalLong needed = OptionalLong.empty();
                     try {
-                        KeySpaceResponse.Builder response =
-                                query.run(reader, state, region, responseBytes);
+                        KeySpaceResponse.Builder response = query.run(view);
                         needed =
                                 response.getDeferredList().stream()
                                         .mapToLong(each -> each.getRevision() - 1)
@@ -172,15 +180,15 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         }
         return reads.snapshotRead(
                 permissions,
-                (reader, state, region, responseBytes) -> {
+                view -> {
+                    KeySpaceState state = view.state();
+                    RegionPeer region = view.region();
                     HistoryHold hold = request.getHold();
                     if (list.getCount() <= 0) {
                         HistoryHolds.of(storage, region.scheduler()).release(hold.getId());
                         return KeySpaceResponse.newBuilder();
                     }
-                    if (hold.getVersionBase() != state.getVersionBase()) {
-                        throw EtcdError.COMPACTED.exception();
-                    }
+                    EtcdError.COMPACTED.throwIf(hold.getVersionBase() != state.getVersionBase());
                     var before = new ChangePosition(list.getRevision(), list.getOrdinal());
                     // The page belongs to a read that began before any compaction.
                     TxnPlan.checkRevision(
@@ -190,13 +198,13 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                     HistoryHolds.of(storage, region.scheduler())
                             .hold(
                                     hold.getId(),
-                                    reader.layout().namespace(),
+                                    view.reader().layout().namespace(),
                                     hold.getRevision(),
                                     region.scheduler().nanoTime());
                     int pageBytes = RangeQuery.pageBytesOf(list.getRange());
-                    responseBytes.accept(pageBytes);
+                    view.responseBytes().accept(pageBytes);
                     List<KeyValue> entries =
-                            new RangeQuery(reader, list.getRange(), before, pageBytes)
+                            new RangeQuery(view.reader(), list.getRange(), before, pageBytes)
                                     .page(afterKey, list.getCount());
                     return KeySpaceResponse.newBuilder()
                             .setEntryPage(encode(entries, request.getFieldNumber()));

@@ -45,9 +45,9 @@ public record EtcdRequestLimits(int txnOperations, int writeBytes) {
     public <Q extends MessageLite> Q checkSize(Q request) {
         if (request.getSerializedSize() > messageBytes()) {
             throw new EtcdException(
-                    Status.RESOURCE_EXHAUSTED.withDescription(
-                            "grpc: received message larger than max (%d vs. %d)"
-                                    .formatted(request.getSerializedSize(), messageBytes())));
+                    Status.RESOURCE_EXHAUSTED,
+                    "grpc: received message larger than max (%d vs. %d)"
+                            .formatted(request.getSerializedSize(), messageBytes()));
         }
         return request;
     }
@@ -77,7 +77,7 @@ public record EtcdRequestLimits(int txnOperations, int writeBytes) {
             }
             return EtcdError.REQUEST_TOO_LARGE.exception();
         } catch (IllegalArgumentException e) {
-            return new EtcdException(Status.INVALID_ARGUMENT.withDescription(e.getMessage()));
+            return new EtcdException(Status.INVALID_ARGUMENT, e.getMessage());
         }
     }
 }

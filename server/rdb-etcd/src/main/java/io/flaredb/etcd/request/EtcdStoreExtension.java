@@ -3,7 +3,6 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
@@ -26,7 +25,6 @@ import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
-import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -45,12 +43,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             BoundedDecoder.of(KeySpaceRequest.getDefaultInstance())
                     .withMaxFields(EtcdRequestLimits.MAX.fields());
 
-    private static final Permissions WRITE_ALL =
-            new Permissions(
-                    false,
-                    List.of(
-                            new ExtensionOperation.KeyPermission(
-                                    KeyAccess.WRITE, KeyRange.startingWith(Bytes.EMPTY))));
+    private static final Permissions WRITE_ALL = Permissions.allKeys(KeyAccess.WRITE);
 
     private static final ByteString DENIED =
             EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
@@ -124,21 +117,14 @@ public final class EtcdStoreExtension implements StoreExtension {
             case SNAPSHOT_STEP -> snapshots.prepare(engine, call, request.getSnapshotStep());
             case LEASE_PAGE -> reads.leasePage(request.getLeasePage());
             case LEASE_LEASES -> reads.leases();
-            case POLICY_CHANGE ->
-                    update(Permissions.ADMIN, request, call, Kind.DELETE, false, call.payload());
+            case POLICY_CHANGE -> adminUpdate(request, call);
             case READ_POLICY -> reads.policy();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();
             case HASH -> new MaintenanceReads(engine, reads).hash(request.getHash());
             case ALARM ->
                     RequestTraits.changesAlarm(request)
-                            ? update(
-                                    Permissions.ADMIN,
-                                    request,
-                                    call,
-                                    Kind.DELETE,
-                                    false,
-                                    call.payload())
+                            ? adminUpdate(request, call)
                             : new MaintenanceReads(engine, reads).alarms();
             case DUE_WORK, REQUEST_NOT_SET ->
                     throw new IllegalArgumentException(
@@ -241,5 +227,9 @@ public final class EtcdStoreExtension implements StoreExtension {
             audit.accept(denial);
         }
         return response;
+    }
+
+    private static ExtensionOperation adminUpdate(KeySpaceRequest request, ExtensionCall call) {
+        return update(Permissions.ADMIN, request, call, Kind.DELETE, false, call.payload());
     }
 }

@@ -48,7 +48,7 @@ public final class EtcdValidator {
         try {
             check(range);
         } catch (IllegalArgumentException e) {
-            throw new EtcdException(Status.INVALID_ARGUMENT.withDescription(e.getMessage()));
+            throw new EtcdException(Status.INVALID_ARGUMENT, e.getMessage());
         }
         boolean isSorted =
                 range.getSortOrder() != RangeRequest.SortOrder.NONE
@@ -56,9 +56,9 @@ public final class EtcdValidator {
                                 || range.getSortTarget() != RangeRequest.SortTarget.KEY);
         if (isSorted || RangeQuery.hasFilter(range)) {
             throw new EtcdException(
-                    Status.UNIMPLEMENTED.withDescription(
-                            "RangeStream does not support "
-                                    + (isSorted ? "custom sort orders" : "revision filters")));
+                    Status.UNIMPLEMENTED,
+                    "RangeStream does not support "
+                            + (isSorted ? "custom sort orders" : "revision filters"));
         }
     }
 

@@ -2,7 +2,6 @@ package io.flaredb.etcd.request;
 
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -14,6 +13,8 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.apply.ExpiryObserver;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
@@ -44,10 +45,7 @@ final class HistoryQuery {
         this.engine = engine;
         this.request = request;
         for (var span : request.getSpansList()) {
-            keys.add(
-                    new KeyRange(
-                            Bytes.wrap(span.getStart().toByteArray()),
-                            Bytes.wrap(span.getEnd().toByteArray())));
+            keys.add(ByteStrings.toRange(span.getStart(), span.getEnd()));
         }
     }
 
@@ -60,9 +58,9 @@ final class HistoryQuery {
                 (region, unused) -> {
                     long index = appliedIndex(region); // the snapshot must not be older
                     return reads.runOnSnapshot(
-                            (reader, state, unused2, unused3) ->
+                            view ->
                                     KeySpaceResponse.newBuilder()
-                                            .setHistory(read(reader, state, index)),
+                                            .setHistory(read(view.reader(), view.state(), index)),
                             region,
                             ReadProgress.IGNORED);
                 });
@@ -88,10 +86,9 @@ final class HistoryQuery {
         if (appliedIndex(region) != request.getWaitAtIndex()) {
             written.complete(true);
         }
-        return region.scheduler()
-                .completeOnTimeout(written, false, MAX_WAIT)
-                .whenComplete(
-                        (unused, unused2) -> region.stateMachine().removeExpiryObserver(observer));
+        return Futures.always(
+                region.scheduler().completeOnTimeout(written, false, MAX_WAIT),
+                () -> region.stateMachine().removeExpiryObserver(observer));
     }
 
     private HistoryPage.Builder read(MvccReader reader, KeySpaceState state, long appliedIndex) {

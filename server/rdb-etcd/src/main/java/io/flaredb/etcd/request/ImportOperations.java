@@ -80,8 +80,6 @@ final class ImportOperations {
         KeySpaceLayout layout = new KeySpaceLayout(call.namespace());
         return new ExtensionOperation.Query(
                 ExtensionOperation.Permissions.ADMIN,
-                null,
-                null,
                 (unused, unused2) ->
                         engine.extensions()
                                 .atSnapshot(snapshot ->

@@ -63,16 +63,19 @@ final class KeySpaceReads {
     private static final int MAX_MEMORY_READS = 8;
 
     /**
-     * A read, given the state of the key space. It charges {@code responseBytes} for the entries
-     * that it keeps.
+     * What a query sees of the key space.
+     *
+     * @param responseBytes charged by the query for the entries that it keeps
      */
+    record View(
+            MvccReader reader,
+            KeySpaceState state,
+            RegionPeer region,
+            LongConsumer responseBytes) {}
+
     @FunctionalInterface
     interface Query {
-        KeySpaceResponse.Builder run(
-                MvccReader reader,
-                KeySpaceState state,
-                RegionPeer region,
-                LongConsumer responseBytes);
+        KeySpaceResponse.Builder run(View view);
     }
 
     private final StorageEngine engine;
@@ -90,15 +93,13 @@ final class KeySpaceReads {
 
     ExtensionOperation state() {
         return pointRead(
-                Permissions.NONE,
-                (unused, state, unused2, unused3) -> KeySpaceResponse.newBuilder().setState(state));
+                Permissions.NONE, view -> KeySpaceResponse.newBuilder().setState(view.state()));
     }
 
     ExtensionOperation policy() {
         return snapshotRead(
                 Permissions.ADMIN,
-                (reader, unused, unused2, unused3) ->
-                        KeySpaceResponse.newBuilder().setPolicy(reader.policy()));
+                view -> KeySpaceResponse.newBuilder().setPolicy(view.reader().policy()));
     }
 
     static void checkNoPendingWrite(KeySpaceState state) {
@@ -142,25 +143,26 @@ final class KeySpaceReads {
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
         return snapshotRead(
                 Permissions.NONE,
-                (reader, state, region, responseBytes) -> {
+                view -> {
                     var response =
                             LeaseTimeToLiveResponse.newBuilder().setID(request.getID()).setTTL(-1);
-                    LeaseRecord lease = reader.liveLease(request.getID());
+                    LeaseRecord lease = view.reader().liveLease(request.getID());
                     if (lease != null) {
-                        long remaining = remainingMillis(lease, region);
+                        long remaining = remainingMillis(lease, view.region());
                         response.setTTL(
                                         TimeUnit.MILLISECONDS.toSeconds(
                                                 Math.min(remaining, lease.ttlMillis() - 1)))
                                 .setGrantedTTL(TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
                     }
                     if (lease != null && request.getKeys()) {
-                        checkNoPendingWrite(state); // attachments have no revisions
+                        checkNoPendingWrite(view.state()); // attachments have no revisions
                         scanReadableKeys(
-                                reader,
+                                view.reader(),
                                 request.getID(),
                                 lease,
                                 key -> {
-                                    responseBytes.accept((long) key.size() + LISTED_KEY_BYTES);
+                                    view.responseBytes()
+                                            .accept((long) key.size() + LISTED_KEY_BYTES);
                                     response.addKeys(key);
                                     return true;
                                 });
@@ -173,7 +175,8 @@ final class KeySpaceReads {
         int limit = Math.min(request.getLimit(), MAX_LEASE_PAGE);
         return snapshotRead(
                 Permissions.NONE,
-                (reader, state, region, unused) -> {
+                view -> {
+                    MvccReader reader = view.reader();
                     var page = LeasePage.newBuilder();
                     long first = request.getFromId();
                     LeaseRecord selected = reader.liveLease(first);
@@ -183,17 +186,17 @@ final class KeySpaceReads {
                                 (id, lease) ->
                                         MvccReader.hasEnded(lease)
                                                 || !isAccessible(lease)
-                                                || page.addLeases(entryOf(id, lease, region))
+                                                || page.addLeases(entryOf(id, lease, view.region()))
                                                                 .getLeasesCount()
                                                         < limit);
                     } else if (selected != null) {
-                        checkNoPendingWrite(state);
+                        checkNoPendingWrite(view.state());
                         scanReadableKeys(
                                 reader,
                                 first,
                                 selected,
                                 key -> page.addKeys(key).getKeysCount() < limit);
-                        page.addLeases(entryOf(first, selected, region));
+                        page.addLeases(entryOf(first, selected, view.region()));
                     }
                     return KeySpaceResponse.newBuilder().setLeasePage(page);
                 });
@@ -233,15 +236,17 @@ final class KeySpaceReads {
         record Listed(long id, long deadlineMillis) {}
         return snapshotRead(
                 Permissions.NONE,
-                (reader, unused, unused2, responseBytes) -> {
+                view -> {
                     List<Listed> leases = new ArrayList<>();
-                    reader.forEachLease((lease, id) -> {
-                        if (isAccessible(lease)) {
-                            ReplicaChecks.checkLease(reader, id, request.getAuthorization());
-                            responseBytes.accept(LISTED_LEASE_BYTES);
-                            leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
-                        }
-                    });
+                    view.reader()
+                            .forEachLease((lease, id) -> {
+                                if (isAccessible(lease)) {
+                                    ReplicaChecks.checkLease(
+                                            view.reader(), id, request.getAuthorization());
+                                    view.responseBytes().accept(LISTED_LEASE_BYTES);
+                                    leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
+                                }
+                            });
                     leases.sort(Comparator.comparingLong(Listed::deadlineMillis));
                     var response = LeaseLeasesResponse.newBuilder();
                     leases.forEach(
@@ -257,21 +262,21 @@ final class KeySpaceReads {
     /** Returns an operation that runs a query on a snapshot, on a read thread. */
     ExtensionOperation.Query snapshotRead(Permissions permissions, Query query) {
         return new ExtensionOperation.Query(
-                permissions,
-                null,
-                null,
-                (region, progress) -> runOnSnapshot(query, region, progress));
+                permissions, (region, progress) -> runOnSnapshot(query, region, progress));
     }
 
     ByteString runOnSnapshot(Query query, RegionPeer region, ReadProgress progress) {
         // Only a leader can complete a pending write, and the quorum may never return.
         Query completing =
-                (reader, state, unused, responseBytes) ->
+                view ->
                         query.run(
-                                region.isLeader() ? reader : reader.completing(),
-                                state,
-                                region,
-                                responseBytes);
+                                region.isLeader()
+                                        ? view
+                                        : new View(
+                                                view.reader.completing(),
+                                                view.state,
+                                                region,
+                                                view.responseBytes));
         long base = versionBase(region);
         return engine.extensions()
                 .atSnapshot(snapshot -> run(completing, snapshot, base, region, progress));
@@ -359,13 +364,13 @@ final class KeySpaceReads {
                             Payloads.MAX_RESPONSE_BYTES,
                             "the response would have",
                             "use Range to list the keys");
+            MvccReader reader =
+                    new MvccReader(storage, layout, PendingRevision.of(state))
+                            .metered(progress::advance);
+            LongConsumer responseBytes =
+                    size.andThen(added -> reserve(reservation, size.usedBytes()));
             KeySpaceResponse.Builder response =
-                    query.run(
-                            new MvccReader(storage, layout, PendingRevision.of(state))
-                                    .metered(progress::advance),
-                            state,
-                            region,
-                            size.andThen(unused -> reserve(reservation, size.usedBytes())));
+                    query.run(new View(reader, state, region, responseBytes));
             if (response.getRevision() == 0) {
                 response.setRevision(state.getRevision());
             }

@@ -37,8 +37,9 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation status() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (reader, state, region, unused) -> {
-                    long sizeBytes = sizeOf(reader);
+                view -> {
+                    RegionPeer region = view.region();
+                    long sizeBytes = sizeOf(view.reader());
                     GroupState group = region.state();
                     RaftPeer leader = group.leader();
                     long appliedIndex = engine.appliedIndex(region.id());
@@ -50,7 +51,7 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                                     .setLeader(leader == null ? 0 : leader.storeId())
                                     .setRaftIndex(appliedIndex)
                                     .setRaftAppliedIndex(appliedIndex);
-                    for (var alarm : alarmsOf(state, region).getAlarmsList()) {
+                    for (var alarm : alarmsOf(view.state(), region).getAlarmsList()) {
                         status.addErrors(describe(alarm));
                     }
                     return KeySpaceResponse.newBuilder().setStatus(status);
@@ -84,8 +85,9 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation alarms() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (unused, state, region, unused2) ->
-                        KeySpaceResponse.newBuilder().setAlarm(alarmsOf(state, region)));
+                view ->
+                        KeySpaceResponse.newBuilder()
+                                .setAlarm(alarmsOf(view.state(), view.region())));
     }
 
     private AlarmResponse alarmsOf(KeySpaceState state, RegionPeer region) {
@@ -112,13 +114,13 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation hash(HashPage page) {
         return reads.snapshotRead(
                 Permissions.ADMIN,
-                (reader, state, unused, unused2) -> {
+                view -> {
+                    KeySpaceState state = view.state();
                     long revision =
                             page.getRevision() > 0 ? page.getRevision() : state.getRevision();
                     boolean isFirst = page.getStartKey().isEmpty();
-                    if (!isFirst && page.getVersionBase() != state.getVersionBase()) {
-                        throw EtcdError.COMPACTED.exception();
-                    }
+                    EtcdError.COMPACTED.throwIf(
+                            !isFirst && page.getVersionBase() != state.getVersionBase());
                     TxnPlan.checkRevision(
                             revision,
                             isFirst ? state.getCompactRevision() : state.getSweepRevision(),
@@ -129,22 +131,23 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                                     .setCompactRevision(state.getCompactRevision())
                                     .setVersionBase(state.getVersionBase());
                     long[] sizeBytes = {0};
-                    reader.scan(
-                            page.getStartKey(),
-                            KeySpaceLayout.ZERO_BYTE,
-                            ChangePosition.after(revision),
-                            version -> {
-                                if (sizeBytes[0] >= HASH_PAGE_BYTES) {
-                                    response.setResumeKey(version.key());
-                                    return false;
-                                }
-                                KeyValue entry = reader.keyValue(version);
-                                sizeBytes[0] += entry.getSerializedSize();
-                                CRC32C checksum = new CRC32C();
-                                checksum.update(entry.toByteArray());
-                                hash.setSum(hash.getSum() + (int) checksum.getValue());
-                                return true;
-                            });
+                    view.reader()
+                            .scan(
+                                    page.getStartKey(),
+                                    KeySpaceLayout.ZERO_BYTE,
+                                    ChangePosition.after(revision),
+                                    version -> {
+                                        if (sizeBytes[0] >= HASH_PAGE_BYTES) {
+                                            response.setResumeKey(version.key());
+                                            return false;
+                                        }
+                                        KeyValue entry = view.reader().keyValue(version);
+                                        sizeBytes[0] += entry.getSerializedSize();
+                                        CRC32C checksum = new CRC32C();
+                                        checksum.update(entry.toByteArray());
+                                        hash.setSum(hash.getSum() + (int) checksum.getValue());
+                                        return true;
+                                    });
                     return response.setHash(hash);
                 });
     }

@@ -1,7 +1,5 @@
 package io.flaredb.etcd.request;
 
-import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -16,7 +14,6 @@ import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
-import io.flaredb.server.extension.ExtensionOperation.KeyPermission;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.PinnedView;
@@ -24,7 +21,6 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.Comparator;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
@@ -39,10 +35,7 @@ final class SnapshotViews {
     /** Releases the view of a node that has failed, or that now reads from another leader. */
     private static final Duration MAX_IDLE_TIME = Duration.ofMinutes(1);
 
-    private static final Permissions READ_ALL =
-            new Permissions(
-                    false,
-                    List.of(new KeyPermission(KeyAccess.READ, KeyRange.startingWith(Bytes.EMPTY))));
+    private static final Permissions READ_ALL = Permissions.allKeys(KeyAccess.READ);
 
     private record View(PinnedView data, KeySpaceState state, AtomicLong lastUseNanos) {}
 
@@ -53,8 +46,6 @@ final class SnapshotViews {
 
         return new ExtensionOperation.Query(
                 step.hasAuthorize() ? READ_ALL : Permissions.ADMIN,
-                null,
-                null,
                 (region, progress) -> {
                     var response = KeySpaceResponse.newBuilder();
                     try {
@@ -86,8 +77,8 @@ final class SnapshotViews {
         }
         if (region.isReplaying()) {
             throw new EtcdException(
-                    Status.ABORTED.withDescription(
-                            "flaredb: the replica is replaying its log after a restart; repeat the call"));
+                    Status.ABORTED,
+                    "flaredb: the replica is replaying its log after a restart; repeat the call");
         }
         long versionBase = engine.applyState(region.id()).versionBase();
         PinnedView data = engine.pin();
@@ -140,7 +131,7 @@ final class SnapshotViews {
 
     private static EtcdException viewLost() {
         return new EtcdException(
-                Status.ABORTED.withDescription(
-                        "flaredb: the leader changed while the snapshot was read; repeat the call"));
+                Status.ABORTED,
+                "flaredb: the leader changed while the snapshot was read; repeat the call");
     }
 }

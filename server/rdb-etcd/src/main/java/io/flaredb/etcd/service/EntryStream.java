@@ -36,11 +36,7 @@ final class EntryStream extends InputStream {
      * A page has its memory, and need not wait for the transport. It has no deadline, so it fails
      * soon in an outage, and leaves that memory to other key spaces.
      */
-    private record PageCall(RequestContext call) implements RequestContext {
-        @Override
-        public CallerIdentity caller() {
-            return call.caller();
-        }
+    private record PageCall(CallerIdentity caller, RequestContext call) implements RequestContext {
 
         @Override
         public boolean isCancelled() {
@@ -63,7 +59,7 @@ final class EntryStream extends InputStream {
             EntryPageRequest first) {
         this.keySpace = keySpace;
         this.memory = memory;
-        this.context = new PageCall(context);
+        this.context = new PageCall(context.caller(), context);
         this.request = first.toBuilder();
     }
 

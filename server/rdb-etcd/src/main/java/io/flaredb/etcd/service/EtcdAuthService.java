@@ -96,7 +96,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     /** Keeps the token key current until this service is closed. */
     public void start() {
-        if (!closed && !access.isOpen()) {
+        if (!closed && !access.isOpen) {
             keySpace.scheduler().delayedExecutor(POLL_INTERVAL).execute(this::start);
             keySpace.currentHeader();
         }
@@ -182,8 +182,9 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         if (EtcdError.TOO_MANY_REQUESTS.isCauseOf(rejection)) {
             return CompletableFuture.failedFuture(rejection);
         }
-        return keySpace.state(CONFIRMATION)
-                .thenCompose(unused ->
+        return Futures.after(
+                keySpace.state(CONFIRMATION),
+                () ->
                         used.equals(access.policy().version())
                                 ? CompletableFuture.failedFuture(rejection)
                                 : attempt.get());
@@ -191,12 +192,10 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     private CompletableFuture<String> logIn(String name, String password, RequestContext context) {
         Policy policy = access.policy();
-        if (!access.isOpen() && isClusterToken(name, password, policy)) {
+        if (!access.isOpen && isClusterToken(name, password, policy)) {
             return CompletableFuture.completedFuture(password.strip());
         }
-        if (access.isOpen() && !policy.isEnabled()) {
-            throw EtcdError.AUTH_NOT_ENABLED.exception();
-        }
+        EtcdError.AUTH_NOT_ENABLED.throwIf(access.isOpen && !policy.isEnabled());
         User user = policy.find(name);
         if (user != null && !policy.isEnabled()) {
             throw new EtcdException(DISABLED);
@@ -208,7 +207,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         if (user.getOptions().getNoPassword()) {
             throw new EtcdException(NO_PASSWORD);
         }
-        String token = access.tokens().issue(name, policy); // a waiting call must retain no policy
+        String token = access.tokens.issue(name, policy); // a waiting call must retain no policy
         return passwords
                 .matches(ByteString.copyFromUtf8(password), user.getPassword(), context)
                 .thenApply(matches -> {
@@ -222,10 +221,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     /** A user of the cluster gives its token as the password, and receives the same token. */
     private boolean isClusterToken(String name, String password, Policy policy) {
         try {
-            return access.cluster()
-                    .authenticate(null, "Bearer " + password)
-                    .userName()
-                    .equals(name);
+            return access.cluster.authenticate(null, "Bearer " + password).userName().equals(name);
         } catch (StatusException e) {
             if (e.getStatus().getCode() == Status.Code.UNAVAILABLE && !policy.isEnabled()) {
                 throw new EtcdException(e.getStatus());
@@ -235,7 +231,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     }
 
     private EtcdException loginFailure(CallerIdentity caller, String reason) {
-        access.cluster()
+        access.cluster
                 .audit()
                 .denied(caller, "EtcdAuthenticate", Status.UNAUTHENTICATED.withDescription(reason));
         return EtcdError.AUTH_FAILED.exception();
@@ -351,7 +347,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                 change(
                         PolicyChange.newBuilder().setEnableWithTokenKey(Passwords.newKey()),
                         context);
-        return access.cluster().isEnabled()
+        return access.cluster.isEnabled()
                 ? enabled.thenApplyAsync(
                         response -> response,
                         keySpace.scheduler().delayedExecutor(KEY_PROPAGATION_TIME))
@@ -385,8 +381,9 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     }
 
     private CompletableFuture<ByteString> hash(String password, RequestContext context) {
-        return keySpace.requireAdmin("EtcdAuth", context)
-                .thenCompose(unused -> passwords.hash(ByteString.copyFromUtf8(password), context));
+        return Futures.after(
+                keySpace.requireAdmin("EtcdAuth", context),
+                () -> passwords.hash(ByteString.copyFromUtf8(password), context));
     }
 
     private static ByteString decode(String hash) {

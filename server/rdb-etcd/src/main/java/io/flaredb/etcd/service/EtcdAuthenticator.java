@@ -55,9 +55,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
         MethodDescriptor<Q, R> method = call.getMethodDescriptor();
         String token = tokenIn(headers);
-        CallerIdentity anonymous =
-                CallerIdentity.ANONYMOUS.from(
-                        call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
+        CallerIdentity anonymous = anonymousAt(call.getAttributes());
         CallerIdentity caller = anonymous;
         try {
             caller = callerOf(call.getAttributes(), token).from(anonymous.address());
@@ -119,19 +117,13 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
             return true;
         } catch (StatusException e) {
-            cluster()
-                    .audit()
-                    .denied(
-                            CallerIdentity.ANONYMOUS.from(
-                                    transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)),
-                            "GET /metrics",
-                            e.getStatus());
+            cluster().audit().denied(anonymousAt(transport), "GET /metrics", e.getStatus());
             return false;
         }
     }
 
     private AccessControl cluster() {
-        return keySpace.access().cluster();
+        return keySpace.access().cluster;
     }
 
     /** A caller with the key space's own credentials has them as its token ID. */
@@ -139,7 +131,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             throws StatusException {
         KeySpaceAccess access = keySpace.access();
         String tokenId = token == null ? null : Tokens.idOf(token);
-        if (access.isOpen()) {
+        if (access.isOpen) {
             CallerIdentity caller = cluster().identifyCall(transport, null);
             if (token != null) {
                 return caller.withTokenId(Objects.requireNonNullElse(tokenId, MALFORMED));
@@ -151,8 +143,8 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             return cluster().identifyCall(transport, token == null ? null : BEARER + token);
         }
         Policy policy = access.policy();
-        if (access.tokens().userOf(tokenId, policy) == null
-                && !access.tokens().isNewerThan(tokenId, policy)) {
+        if (access.tokens.userOf(tokenId, policy) == null
+                && !access.tokens.isNewerThan(tokenId, policy)) {
             throw Status.UNAUTHENTICATED
                     .withDescription(
                             "the key space has not issued the token, or it is no longer valid")
@@ -184,5 +176,9 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
         return caller.kind() == CallerIdentity.Kind.ANONYMOUS
                 ? EtcdError.USER_EMPTY.status()
                 : EtcdError.PERMISSION_DENIED.status();
+    }
+
+    private static CallerIdentity anonymousAt(Attributes transport) {
+        return CallerIdentity.ANONYMOUS.from(transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
     }
 }

@@ -22,16 +22,17 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.rpc.ServiceDescriptors;
 import io.grpc.BindableService;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
-import io.grpc.ServiceDescriptor;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** Serves etcd's {@code KV} service. Thread-safe. */
-public final class EtcdKvService implements BindableService {
+public record EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBudget memory)
+        implements BindableService {
     private static final Duration SWEEP_POLL_INTERVAL = Duration.ofMillis(20);
 
     /**
@@ -43,31 +44,14 @@ public final class EtcdKvService implements BindableService {
                     .setType(MethodDescriptor.MethodType.UNARY)
                     .build();
 
-    private final KeySpaceClient keySpace;
-    private final CallBinder binder;
-    private final MemoryBudget memory;
-
-    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBudget memory) {
-        this.keySpace = keySpace;
-        this.binder = binder;
-        this.memory = memory;
-    }
-
     public TaskScheduler scheduler() {
         return keySpace.scheduler();
     }
 
     @Override
     public ServerServiceDefinition bindService() {
-        ServiceDescriptor declared = KVGrpc.getServiceDescriptor();
-        var served =
-                ServiceDescriptor.newBuilder(declared.getName())
-                        .setSchemaDescriptor(declared.getSchemaDescriptor());
-        declared.getMethods()
-                .forEach(each ->
-                        served.addMethod(
-                                each.equals(KVGrpc.getRangeStreamMethod()) ? RANGE_STREAM : each));
-        return ServerServiceDefinition.builder(served.build())
+        return ServerServiceDefinition.builder(
+                        ServiceDescriptors.replacing(KVGrpc.getServiceDescriptor(), RANGE_STREAM))
                 .addMethod(RANGE_STREAM, binder.paged(this::rangeStream))
                 .addMethod(KVGrpc.getRangeMethod(), binder.paged(this::range))
                 .addMethod(KVGrpc.getPutMethod(), binder.paged(this::put))

@@ -25,11 +25,11 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
         String arguments =
                 "key_space=%s target=%s"
                         .formatted(keySpace.namespace().name(), Long.toUnsignedString(target));
-        return keySpace.requireAdmin(OPERATION, context)
-                .thenCompose(unused -> {
+        return Futures.after(
+                keySpace.requireAdmin(OPERATION, context),
+                () -> {
                     audit.started(caller, OPERATION, arguments);
-                    return Futures.started(() -> transferTo(target))
-                            .whenComplete((unused2, error) ->
+                    return Futures.whenEnded(Futures.started(() -> transferTo(target)), error ->
                                     audit.finished(
                                             caller,
                                             OPERATION,
@@ -45,22 +45,16 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
         if (replica == null || !replica.isLeader()) {
             throw EtcdError.NOT_LEADER.exception();
         }
-        if (replica.committedVoters().stream().noneMatch(voter -> voter.storeId() == storeId)) {
-            throw EtcdError.BAD_LEADER_TRANSFEREE.exception();
-        }
+        EtcdError.BAD_LEADER_TRANSFEREE.throwIf(
+                replica.committedVoters().stream().noneMatch(voter -> voter.storeId() == storeId));
         if (storeId == replica.self().getStoreId()) {
             return CompletableFuture.completedFuture(MoveLeaderResponse.getDefaultInstance());
         }
         if (!replica.range().startInclusive().equals(keySpace.namespace().prefix())) {
             throw rejection("the key space has no region of its own yet; retry later");
         }
-        return Futures.started(() ->
-                        node.confChanges()
-                                .transferLeader(replica, storeId)
-                                .thenApply(unused -> MoveLeaderResponse.getDefaultInstance()))
-                .exceptionally(error -> {
-                    throw translate(error);
-                });
+        var transfer = Futures.started(() -> node.confChanges().transferLeader(replica, storeId));
+        return Futures.thenReturn(Futures.mapFailure(transfer, EtcdLeaderMover::translate), MoveLeaderResponse.getDefaultInstance());
     }
 
     private static EtcdException translate(Throwable failure) {
@@ -74,6 +68,6 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
     }
 
     private static EtcdException rejection(String reason) {
-        return new EtcdException(Status.FAILED_PRECONDITION.withDescription("flaredb: " + reason));
+        return new EtcdException(Status.FAILED_PRECONDITION, "flaredb: " + reason);
     }
 }

@@ -21,14 +21,8 @@ import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
 
 /** Serves etcd's {@code Lease} service. Thread-safe. */
-public final class EtcdLeaseService implements BindableService {
-    private final KeySpaceClient keySpace;
-    private final CallBinder binder;
-
-    public EtcdLeaseService(KeySpaceClient keySpace, CallBinder binder) {
-        this.keySpace = keySpace;
-        this.binder = binder;
-    }
+public record EtcdLeaseService(KeySpaceClient keySpace, CallBinder binder)
+        implements BindableService {
 
     @Override
     public ServerServiceDefinition bindService() {

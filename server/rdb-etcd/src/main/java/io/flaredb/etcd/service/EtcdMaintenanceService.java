@@ -30,7 +30,12 @@ import java.util.stream.Stream;
  * Serves etcd's {@code Maintenance} service. As in etcd, the status and the hashes describe the
  * replica on this node. A node without a replica asks the leader. Thread-safe.
  */
-public final class EtcdMaintenanceService implements BindableService {
+public record EtcdMaintenanceService(
+        KeySpaceClient keySpace,
+        CallBinder binder,
+        EtcdSnapshotSender snapshots,
+        EtcdLeaderMover mover)
+        implements BindableService {
     /** The release of etcd whose behavior FlareDB has. Kubernetes selects features by it. */
     public static final String ETCD_VERSION = "3.7.1";
 
@@ -39,22 +44,6 @@ public final class EtcdMaintenanceService implements BindableService {
 
     /** Not 0, which clients cannot tell from a missing hash. */
     private static final int EMPTY_HASH = 1;
-
-    private final KeySpaceClient keySpace;
-    private final CallBinder binder;
-    private final EtcdSnapshotSender snapshots;
-    private final EtcdLeaderMover mover;
-
-    public EtcdMaintenanceService(
-            KeySpaceClient keySpace,
-            CallBinder binder,
-            EtcdSnapshotSender snapshots,
-            EtcdLeaderMover mover) {
-        this.keySpace = keySpace;
-        this.binder = binder;
-        this.snapshots = snapshots;
-        this.mover = mover;
-    }
 
     @Override
     public ServerServiceDefinition bindService() {
@@ -142,49 +131,31 @@ public final class EtcdMaintenanceService implements BindableService {
 
     private CompletableFuture<HashKVResponse> hashKv(
             HashKVRequest request, RequestContext context) {
-        CompletableFuture<HashKVResponse> result = new CompletableFuture<>();
-        hashFrom(
-                HashPage.newBuilder().setRevision(request.getRevision()).build(),
-                EMPTY_HASH,
-                context,
-                result);
-        return result;
+        return hashFrom(
+                HashPage.newBuilder().setRevision(request.getRevision()), EMPTY_HASH, context);
     }
 
     /** Uses no chain of futures, whose length would grow with the key space. */
-    private void hashFrom(
-            HashPage page,
-            int sumBefore,
-            RequestContext context,
-            CompletableFuture<HashKVResponse> result) {
-        keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
-                .whenComplete((response, error) -> {
-                    if (error != null) {
-                        result.completeExceptionally(error);
-                        return;
-                    }
+    private CompletableFuture<HashKVResponse> hashFrom(
+            HashPage.Builder page, int sumBefore, RequestContext context) {
+        return keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
+                .thenCompose(response -> {
                     int sum = sumBefore + response.getHash().getSum();
-                    if (response.getResumeKey().isEmpty()) {
-                        result.complete(
-                                HashKVResponse.newBuilder()
-                                        .setHeader(keySpace.header(response.getRevision()))
-                                        .setHash(sum)
-                                        .setHashRevision(
-                                                page.getRevision() > 0
-                                                        ? page.getRevision()
-                                                        : response.getRevision())
-                                        .setCompactRevision(response.getHash().getCompactRevision())
-                                        .build());
-                    } else {
-                        var next =
-                                page.toBuilder()
-                                        .setStartKey(response.getResumeKey())
-                                        .setVersionBase(response.getHash().getVersionBase());
-                        if (page.getRevision() <= 0) {
-                            next.setRevision(response.getRevision());
-                        }
-                        hashFrom(next.build(), sum, context, result);
+                    if (page.getRevision() <= 0) {
+                        page.setRevision(response.getRevision());
                     }
+                    if (!response.getResumeKey().isEmpty()) {
+                        page.setStartKey(response.getResumeKey())
+                                .setVersionBase(response.getHash().getVersionBase());
+                        return hashFrom(page, sum, context);
+                    }
+                    return CompletableFuture.completedFuture(
+                            HashKVResponse.newBuilder()
+                                    .setHeader(keySpace.header(response.getRevision()))
+                                    .setHash(sum)
+                                    .setHashRevision(page.getRevision())
+                                    .setCompactRevision(response.getHash().getCompactRevision())
+                                    .build());
                 });
     }
 }

@@ -49,31 +49,21 @@ public final class KeySpaceAccess {
     private static final KeySpaceRequest READ_POLICY =
             KeySpaceRequest.newBuilder().setReadPolicy(true).build();
 
-    private final AccessControl cluster;
-    private final boolean isOpen;
-    private final Tokens tokens = new Tokens();
+    final AccessControl cluster;
+
+    /**
+     * Whether every caller that reaches the port has full access while authentication is disabled.
+     * Otherwise the port admits the cluster's users.
+     */
+    final boolean isOpen;
+
+    final Tokens tokens = new Tokens();
     private final AtomicReference<@Nullable CompletableFuture<?>> load = new AtomicReference<>();
     private volatile Policy policy = Policy.EMPTY; // written under the lock of this object
 
     KeySpaceAccess(AccessControl cluster, boolean hasOwnCa) {
         this.cluster = cluster;
         isOpen = hasOwnCa || !cluster.isEnabled();
-    }
-
-    AccessControl cluster() {
-        return cluster;
-    }
-
-    /**
-     * Returns whether every caller that reaches the port has full access while authentication is
-     * disabled. Otherwise the port admits the cluster's users.
-     */
-    boolean isOpen() {
-        return isOpen;
-    }
-
-    Tokens tokens() {
-        return tokens;
     }
 
     /** Returns a policy that is at least as new as every state that this port has read. */
@@ -87,9 +77,7 @@ public final class KeySpaceAccess {
     public void require(
             String operation, CallerIdentity caller, Predicate<KeySpaceUser> isPermitted) {
         try {
-            if (!isPermitted.test(userOf(caller, policy))) {
-                throw EtcdError.PERMISSION_DENIED.exception();
-            }
+            EtcdError.PERMISSION_DENIED.throwIf(!isPermitted.test(userOf(caller, policy)));
         } catch (EtcdException e) {
             throw audited(e, caller, operation);
         }
@@ -103,9 +91,7 @@ public final class KeySpaceAccess {
         if (!current.isEnabled() && (isOpen || credential.isEmpty())) {
             return KeySpaceUser.ADMIN;
         }
-        if (credential.isEmpty()) {
-            throw EtcdError.USER_EMPTY.exception();
-        }
+        EtcdError.USER_EMPTY.throwIf(credential.isEmpty());
         if (credential.startsWith(CallerIdentity.COMMON_NAME)) {
             // As in etcd, an unknown name may do what needs no role, such as a health check.
             String name = credential.substring(CallerIdentity.COMMON_NAME.length());
@@ -128,9 +114,7 @@ public final class KeySpaceAccess {
         } catch (StatusException ignored) {
             return KeySpaceUser.CLUSTER_USER; // the request path reports the reason
         }
-        if (current.isEnabled()) {
-            throw EtcdError.PERMISSION_DENIED.exception();
-        }
+        EtcdError.PERMISSION_DENIED.throwIf(current.isEnabled());
         return KeySpaceUser.CLUSTER_USER;
     }
 
@@ -152,8 +136,8 @@ public final class KeySpaceAccess {
                 return CompletableFuture.failedFuture(
                         audited(e, context.caller(), RequestTraits.logNameOf(request)));
             }
-            return retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route))
-                    .thenCompose(unused -> attempt(request, context, route, attempt + 1));
+            var refresh = retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route));
+return Futures.after(refresh, () -> attempt(request, context, route, attempt + 1));
         }
         return sendAndCatchUp(
                         request.toBuilder().setAuthorization(authorization).build(), context, route)
@@ -161,9 +145,7 @@ public final class KeySpaceAccess {
                     if (!response.getIsAuthorizationOutdated()) {
                         return CompletableFuture.completedFuture(response);
                     }
-                    if (attempt == MAX_ATTEMPTS) {
-                        throw EtcdError.AUTH_OLD_REVISION.exception();
-                    }
+                    EtcdError.AUTH_OLD_REVISION.throwIf(attempt == MAX_ATTEMPTS);
                     return attempt(request, context, route, attempt + 1);
                 });
     }
@@ -232,10 +214,9 @@ public final class KeySpaceAccess {
         int sizeBytes = request.getSerializedSize() + RequestTraits.decodedBytesOf(request);
         var reserved = EtcdMemory.POLICY_WAITS.tryReserveRequest("", sizeBytes, false);
         if (reserved == null) {
-            return CompletableFuture.failedFuture(
-                    new EtcdException(EtcdError.tooManyRequests(RejectionReason.LOGIN_QUEUE)));
+            return CompletableFuture.failedFuture(new EtcdException(RejectionReason.LOGIN_QUEUE));
         }
-        return Futures.started(wait).whenComplete((result, failure) -> reserved.close());
+        return Futures.always(Futures.started(wait), reserved::close);
     }
 
     /** Concurrent calls share a load, and start another one if it fails or is too old for them. */
@@ -247,21 +228,15 @@ public final class KeySpaceAccess {
         if (!policy().isOlderThan(version)) {
             return CompletableFuture.completedFuture(true);
         }
-        if (attempt > MAX_LOADS) {
-            throw EtcdError.TIMED_OUT.exception();
-        }
+        EtcdError.TIMED_OUT.throwIf(attempt > MAX_LOADS);
         CompletableFuture<Boolean> own = new CompletableFuture<>();
         CompletableFuture<?> running = load.compareAndExchange(null, own);
         if (running != null) {
-            return running.thenCompose(unused -> catchUp(version, route, attempt + 1));
+            return Futures.after(running, () -> catchUp(version, route, attempt + 1));
         }
-        return Futures.started(() -> route.send(READ_POLICY, LOAD))
-                .thenAccept(response -> update(response.getPolicyVersion(), response.getPolicy()))
-                .whenComplete((unused, unused2) -> {
-                    load.set(null);
-                    own.complete(true);
-                })
-                .thenCompose(unused -> catchUp(version, route, attempt + 1));
+        var loaded = Futures.started(() -> route.send(READ_POLICY, LOAD)).thenAccept(response -> update(response.getPolicyVersion(), response.getPolicy()));
+Runnable release = () -> { load.set(null); own.complete(true); };
+return Futures.after(Futures.always(loaded, release), () -> catchUp(version, route, attempt + 1));
     }
 
     private synchronized void update(PolicyVersion version, AuthPolicy stored) {

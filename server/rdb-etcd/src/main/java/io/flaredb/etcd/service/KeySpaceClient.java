@@ -75,10 +75,6 @@ public final class KeySpaceClient {
     private final AtomicLong refreshedRevision = new AtomicLong();
     private final AtomicLong failedWrites = new AtomicLong();
 
-    public KeySpaceClient(StoreNode node, Namespace namespace) {
-        this(node, namespace, EtcdRequestLimits.DEFAULT, /* hasOwnCa= */ false);
-    }
-
     /**
      * @param hasOwnCa whether the port admits its callers by certificates of the key space's CA
      */
@@ -93,17 +89,8 @@ public final class KeySpaceClient {
 
     /** Like {@link #AS_NODE}, but each forwarded request has a timeout. */
     public static RequestContext asNode(Duration timeout) {
-        return new RequestContext() {
-            @Override
-            public CallerIdentity caller() {
-                return CallerIdentity.NODE;
-            }
-
-            @Override
-            public Duration remainingTime() {
-                return timeout;
-            }
-        };
+        record NodeCall(CallerIdentity caller, Duration remainingTime) implements RequestContext {}
+        return new NodeCall(CallerIdentity.NODE, timeout);
     }
 
     /**
@@ -170,7 +157,7 @@ public final class KeySpaceClient {
     CompletableFuture<?> awaitRefresh(CompletableFuture<?> refresh) {
         return scheduler()
                 .completeOnTimeout(
-                        refresh.handle((unused, unused2) -> true), false, REFRESH_TIMEOUT);
+                        Futures.settled(refresh), false, REFRESH_TIMEOUT);
     }
 
     private CompletableFuture<?> refreshWith(Supplier<CompletableFuture<KeySpaceResponse>> read) {

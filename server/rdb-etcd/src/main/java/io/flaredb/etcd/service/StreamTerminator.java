@@ -2,6 +2,7 @@ package io.flaredb.etcd.service;
 
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.StreamRegistry;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
@@ -126,7 +127,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (isLeaderless(MAX_PROBES_OF_ELECTION)) {
             needingLeader.closeOpen();
         }
-        keySpace.state(PROBE).whenComplete((unused2, error) -> onProbed(error));
+        Futures.whenEnded(keySpace.state(PROBE), this::onProbed);
     }
 
     private void onProbed(@Nullable Throwable error) {

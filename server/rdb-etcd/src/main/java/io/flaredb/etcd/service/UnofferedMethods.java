@@ -36,7 +36,7 @@ final class UnofferedMethods {
 
     static EtcdException failure(String operation, String alternative) {
         return new EtcdException(
-                Status.UNIMPLEMENTED.withDescription(
-                        "flaredb: %s is not offered; %s".formatted(operation, alternative)));
+                Status.UNIMPLEMENTED,
+                "flaredb: %s is not offered; %s".formatted(operation, alternative));
     }
 }

@@ -43,20 +43,20 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(1);
 
     private final KeySpaceClient keySpace;
-    private final WatchResources resources;
+    final WatchResources resources;
     private final MemoryBudget.Reservation assemblyMemory;
-    private final EtcdWatchLimits limits;
-    private final WatchLoop loop;
-    private final HistoryClient history;
-    private final HistoryFeed feed;
-    private final StreamScheduler<EtcdWatchStream> scheduler;
+    final EtcdWatchLimits limits;
+    final WatchLoop loop;
+    final HistoryClient history;
+    final HistoryFeed feed;
+    final StreamScheduler<EtcdWatchStream> scheduler;
 
     private final Set<EtcdWatchStream> streams = new LinkedHashSet<>();
 
     private final SequencedSet<EtcdWatchStream> waitingForHistory = new LinkedHashSet<>();
 
-    private final CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp;
-    private final LargeRevisionMemory largeRevisions;
+    final CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp;
+    final LargeRevisionMemory largeRevisions;
 
     /** The streams that hold a part of a revision and its size, the oldest first. */
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
@@ -106,38 +106,6 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
 
     KeySpaceAccess access() {
         return keySpace.access();
-    }
-
-    WatchResources resources() {
-        return resources;
-    }
-
-    EtcdWatchLimits limits() {
-        return limits;
-    }
-
-    WatchLoop loop() {
-        return loop;
-    }
-
-    HistoryClient history() {
-        return history;
-    }
-
-    StreamScheduler<EtcdWatchStream> scheduler() {
-        return scheduler;
-    }
-
-    HistoryFeed feed() {
-        return feed;
-    }
-
-    CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp() {
-        return catchUp;
-    }
-
-    LargeRevisionMemory largeRevisions() {
-        return largeRevisions;
     }
 
     private long runRound() {

@@ -6,10 +6,10 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.server.rpc.ServiceDescriptors;
 import io.flaredb.server.rpc.StreamReset;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
-import io.grpc.ServiceDescriptor;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
@@ -18,7 +18,8 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 
 /** Serves etcd's {@code Watch} service. Thread-safe. */
-public final class EtcdWatchService implements BindableService {
+public record EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budget)
+        implements BindableService {
     /** A stream reads no further request while its queued ones have this size. */
     private static final int MAX_QUEUED_BYTES = 128 * 1024;
 
@@ -29,23 +30,11 @@ public final class EtcdWatchService implements BindableService {
 
     private static final WatchResponse RESET = WatchResponse.newBuilder().build();
 
-    private final EtcdWatchDispatcher dispatcher;
-    private final MemoryBudget budget;
-
-    public EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budget) {
-        this.dispatcher = dispatcher;
-        this.budget = budget;
-    }
-
     @Override
     public ServerServiceDefinition bindService() {
         var method = StreamReset.resettable(WatchGrpc.getWatchMethod(), RESET);
         return ServerServiceDefinition.builder(
-                        ServiceDescriptor.newBuilder(WatchGrpc.SERVICE_NAME)
-                                .setSchemaDescriptor(
-                                        WatchGrpc.getServiceDescriptor().getSchemaDescriptor())
-                                .addMethod(method)
-                                .build())
+                        ServiceDescriptors.replacing(WatchGrpc.getServiceDescriptor(), method))
                 .addMethod(
                         method,
                         ServerCalls.asyncBidiStreamingCall(observer ->

@@ -14,9 +14,9 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.time.CoalescingTrigger;
+import io.flaredb.server.request.RequestDeniedException;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.watch.CatchUpReader;
-import io.flaredb.server.watch.WatchRejectedException;
 import io.grpc.Status;
 import java.util.ArrayDeque;
 import java.util.HashSet;
@@ -81,26 +81,21 @@ public final class EtcdWatchStream {
 
     EtcdWatchStream(EtcdWatchDispatcher dispatcher, CallerIdentity caller, EtcdWatchSink sink) {
         this.dispatcher = dispatcher;
-        this.feed = dispatcher.feed();
-        this.catchUp = dispatcher.catchUp();
-        this.largeRevisions = dispatcher.largeRevisions();
+        this.feed = dispatcher.feed;
+        this.catchUp = dispatcher.catchUp;
+        this.largeRevisions = dispatcher.largeRevisions;
         this.sink = sink;
-        this.wake = new CoalescingTrigger(dispatcher.loop(), this::schedule);
+        this.wake = new CoalescingTrigger(dispatcher.loop, this::schedule);
         this.watchers =
-                new WatcherRegistry(
-                        dispatcher.access(), dispatcher.resources().admission(), caller);
+                new WatcherRegistry(dispatcher.access(), dispatcher.resources.admission(), caller);
     }
 
     /** Queues a request. See {@link EtcdWatchSink#onRequestHandled}. */
     public void onRequest(WatchRequest request) {
-        dispatcher
-                .loop()
-                .execute(() ->
-                        run(() -> {
-                            CompletableFuture<KeySpaceState> state = dispatcher.history().state();
-                            requests.add(new QueuedRequest(request, state));
-                            schedule();
-                        }));
+        runOnLoop(() -> {
+            requests.add(new QueuedRequest(request, dispatcher.history.state()));
+            schedule();
+        });
     }
 
     public void onReady() {
@@ -109,18 +104,21 @@ public final class EtcdWatchStream {
 
     /** Ends all watchers without a response. Idempotent. */
     public void close() {
-        dispatcher.loop().execute(this::release);
+        dispatcher.loop.execute(this::release);
     }
 
     /** Ends the stream with an error. */
     void fail(Status status) {
-        dispatcher
-                .loop()
-                .execute(() ->
-                        run(() -> {
-                            release();
-                            sink.fail(status);
-                        }));
+        runOnLoop(() -> abort(status));
+    }
+
+    private void abort(Status status) {
+        release();
+        sink.fail(status);
+    }
+
+    private void runOnLoop(Runnable step) {
+        dispatcher.loop.execute(() -> run(step));
     }
 
     private void schedule() {
@@ -137,21 +135,20 @@ public final class EtcdWatchStream {
             }
         } catch (RuntimeException | Error e) {
             LOG.error("an etcd watch stream failed", e);
-            release();
-            sink.fail(Status.INTERNAL.withDescription(e.toString()));
+            abort(Status.INTERNAL.withDescription(e.toString()));
         }
     }
 
     /** Handles at most one request, and delivers at most one slice of events. */
     void serve() {
         if (sink.isReady()) {
-            dispatcher.scheduler().onSent(this);
+            dispatcher.scheduler.onSent(this);
             if (largeRevisions.isSending(this)) {
                 largeRevisions.release(this);
             }
         } else if (largeRevisions.isSending(this)
-                || dispatcher.scheduler().unsentBytes(this) >= BURST_BYTES
-                || dispatcher.resources().budget().isShort()) {
+                || dispatcher.scheduler.unsentBytes(this) >= BURST_BYTES
+                || dispatcher.resources.budget().isShort()) {
             return;
         }
         if (active == null) {
@@ -179,7 +176,7 @@ public final class EtcdWatchStream {
             return;
         }
         // A replica may lack that revision, or have a large write that cannot end.
-        if (feed.isBehind(state.getRevision()) && !dispatcher.history().readsReplica()) {
+        if (feed.isBehind(state.getRevision()) && !dispatcher.history.readsReplica()) {
             dispatcher.awaitHistory(this);
             return;
         }
@@ -201,8 +198,8 @@ public final class EtcdWatchStream {
         } catch (WatcherRegistry.InvalidWatchException e) {
             reject(state, String.valueOf(e.getMessage()));
             return;
-        } catch (WatchRejectedException e) {
-            reject(state, reasonOf(e.failure()));
+        } catch (RequestDeniedException e) {
+            reject(state, reasonOf(e));
             return;
         } catch (EtcdException e) {
             reject(state, reasonOf(e.getStatus()));
@@ -217,18 +214,15 @@ public final class EtcdWatchStream {
     }
 
     private void reject(KeySpaceState state, String reason) {
-        send(
-                response(NO_WATCH_ID, state.getRevision())
-                        .setCreated(true)
-                        .setCanceled(true)
-                        .setCancelReason(reason));
+        var response = response(NO_WATCH_ID, state.getRevision());
+        send(response.setCreated(true).setCanceled(true).setCancelReason(reason));
     }
 
-    private static String reasonOf(RequestFailure failure) {
-        return switch (failure.code()) {
+    private static String reasonOf(RequestDeniedException denial) {
+        return switch (denial.code()) {
             case PERMISSION_DENIED -> reasonOf(EtcdError.PERMISSION_DENIED.status());
             case UNAUTHENTICATED -> reasonOf(EtcdError.INVALID_AUTH_TOKEN.status());
-            default -> "flaredb: " + failure.message();
+            default -> "flaredb: " + denial.getMessage();
         };
     }
 
@@ -430,7 +424,7 @@ public final class EtcdWatchStream {
         var field = UnknownFieldSet.Field.newBuilder();
         events.forEach(field::addLengthDelimited);
         watcher.onEventsSent();
-        dispatcher.resources().metrics().events().increment(events.size());
+        dispatcher.resources.metrics().events().increment(events.size());
         largeRevisions.onSending(this);
         sink.sendEncoded(
                 response(watcher.id(), revision)
@@ -453,7 +447,7 @@ public final class EtcdWatchStream {
             EtcdWatcher watcher, List<Event> events, long revision, boolean isFragment) {
         if (!events.isEmpty()) {
             watcher.onEventsSent();
-            dispatcher.resources().metrics().events().increment(events.size());
+            dispatcher.resources.metrics().events().increment(events.size());
             send(response(watcher.id(), revision).addAllEvents(events).setFragment(isFragment));
         }
     }
@@ -463,11 +457,11 @@ public final class EtcdWatchStream {
         try {
             watchers.authorize(watcher.range());
             return true;
-        } catch (WatchRejectedException e) {
-            if (e.failure().code() == RequestFailure.Code.UNAUTHENTICATED) {
-                demandNewToken(e.failure().message());
+        } catch (RequestDeniedException e) {
+            if (e.code() == RequestFailure.Code.UNAUTHENTICATED) {
+                demandNewToken(e.getMessage());
             } else {
-                end(watcher, reasonOf(e.failure()));
+                end(watcher, reasonOf(e));
             }
         } catch (EtcdException e) {
             if (EtcdError.PERMISSION_DENIED.isCauseOf(e)) {
@@ -481,8 +475,7 @@ public final class EtcdWatchStream {
 
     /** After UNAVAILABLE, clients log in again and resume their watches. */
     private void demandNewToken(@Nullable String reason) {
-        release();
-        sink.fail(Status.UNAVAILABLE.withDescription(reason));
+        abort(Status.UNAVAILABLE.withDescription(reason));
     }
 
     private void end(EtcdWatcher watcher, String reason) {
@@ -493,7 +486,7 @@ public final class EtcdWatchStream {
     private void endCompacted(EtcdWatcher watcher, long compactRevision) {
         remove(watcher);
         watchers.keepCompactedId(watcher.id());
-        dispatcher.resources().metrics().resyncs().increment();
+        dispatcher.resources.metrics().resyncs().increment();
         send(response(watcher.id(), 0).setCanceled(true).setCompactRevision(compactRevision));
     }
 
@@ -520,7 +513,7 @@ public final class EtcdWatchStream {
 
     private void send(WatchResponse.Builder builder) {
         WatchResponse response = builder.build();
-        dispatcher.scheduler().onSending(this, response.getSerializedSize());
+        dispatcher.scheduler.onSending(this, response.getSerializedSize());
         sink.send(response);
         schedule(); // a transport that is still ready does not call onReady()
     }

@@ -9,8 +9,8 @@ import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.service.KeySpaceAccess;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.request.RequestDeniedException;
 import io.flaredb.server.watch.WatchAdmission;
-import io.flaredb.server.watch.WatchRejectedException;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -50,7 +50,7 @@ final class WatcherRegistry {
     /**
      * Registers a watcher.
      *
-     * @throws WatchRejectedException if a permission or a limit does not allow it
+     * @throws RequestDeniedException if a permission or a limit does not allow it
      * @throws InvalidWatchException if the revision is negative, the range is empty or the ID is in
      *     use
      * @throws EtcdException if the key space's policy does not allow it

@@ -11,6 +11,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.connection.ConnectionLimits;
@@ -122,7 +123,7 @@ class JsonGatewayTest {
     @Test
     void watchStreamsEventsUntilTheServerStops() throws Exception {
         Iterator<String> lines;
-        try (EtcdServer server = space.serve(GatewayLimits.DEFAULT)) {
+        try (EtcdServer server = space.serve(GatewayLimits.of(EtcdRequestLimits.DEFAULT))) {
             var request =
                     request(server.address(), "/v3/watch")
                             .POST(

@@ -116,7 +116,11 @@ class LockAndElectionTest {
     void rejectsWaitersBeyondTheLimitButStillUnlocks() throws Exception {
         StoreServer store = keySpace.cluster().store();
         var client =
-                new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                new KeySpaceClient(
+                        store.node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         var loops = new EventLoops();
         var binder =
                 new CallBinder(loops::current, store.responseBudget(), EtcdRequestLimits.DEFAULT);
@@ -230,7 +234,10 @@ class LockAndElectionTest {
 
     private static KeySpaceClient newClient() {
         return new KeySpaceClient(
-                keySpace.cluster().store().node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                keySpace.cluster().store().node(),
+                EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                EtcdRequestLimits.DEFAULT,
+                false);
     }
 
     private static EtcdWatchDispatcher newDispatcher() {

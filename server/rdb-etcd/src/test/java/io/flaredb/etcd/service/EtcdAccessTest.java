@@ -53,6 +53,7 @@ import io.flaredb.etcd.proto.UnlockRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.ServerEnvironment;
@@ -387,7 +388,10 @@ class EtcdAccessTest {
         List.of("1", "2", "3").forEach(name -> bob.put(put("app/page/" + name, "v").build()));
         var client =
                 new KeySpaceClient(
-                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        forwardingStore.node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         RequestContext asBob = () -> CallerIdentity.user("bob");
         var request = KeySpaceRequest.newBuilder();
         var page =
@@ -420,7 +424,10 @@ class EtcdAccessTest {
         }
         var client =
                 new KeySpaceClient(
-                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        forwardingStore.node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         var forged = KeySpaceRequest.newBuilder();
         forged.getEntryPageBuilder()
                 .getEntriesBuilder()
@@ -550,7 +557,11 @@ class EtcdAccessTest {
                         forwardingStore,
                         "names",
                         anyPort,
-                        EtcdServerOptions.DEFAULT.withTls(ownCa.server("etcd").load()))) {
+                        new EtcdServerOptions(
+                                ownCa.server("etcd").load(),
+                                null,
+                                EtcdRequestLimits.DEFAULT,
+                                null))) {
             Function<String, TestCaller> named =
                     name ->
                             new TestCaller(
@@ -722,7 +733,10 @@ class EtcdAccessTest {
     void storeConfinesAnOwnerToItsKeySpace() {
         var client =
                 new KeySpaceClient(
-                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        forwardingStore.node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
 
         assertThatThrownBy(
                         client.state(() -> CallerIdentity.ownerOf(EtcdServer.namespaceOf("other")))
@@ -777,7 +791,7 @@ class EtcdAccessTest {
                         store,
                         EtcdServer.DEFAULT_NAME,
                         new HostAndPort("127.0.0.1", 0),
-                        EtcdServerOptions.DEFAULT.withTls(files));
+                        new EtcdServerOptions(files, null, EtcdRequestLimits.DEFAULT, null));
         urls.forEach(store.node().services()::publish);
         return port;
     }

@@ -20,6 +20,7 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.SnapshotRequest;
 import io.flaredb.etcd.proto.SnapshotResponse;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.BlockingClientCall;
@@ -61,7 +62,9 @@ class EtcdSnapshotTest {
         client =
                 new KeySpaceClient(
                         space.cluster().store().node(),
-                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         for (int i = 0; i < 6; i++) { // several pages, and more than a client buffers
             space.kv().put(put("large" + i, "x".repeat(700_000)).build());
         }

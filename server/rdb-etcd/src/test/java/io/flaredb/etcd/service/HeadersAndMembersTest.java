@@ -10,6 +10,7 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.ClusterGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.MemberListResponse;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -50,7 +51,12 @@ class HeadersAndMembersTest {
         new TestKeySpace(directory).close(); // the restart raises the term
         try (TestKeySpace space = new TestKeySpace(directory)) {
             StoreServer store = space.cluster().store();
-            var shared = new KeySpaceClient(store.node(), EtcdServer.namespaceOf("later"));
+            var shared =
+                    new KeySpaceClient(
+                            store.node(),
+                            EtcdServer.namespaceOf("later"),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
             shared.state(KeySpaceClient.AS_NODE).join();
 
             try (EtcdServer isolated = EtcdServer.start(store, "later", ANY_PORT)) {

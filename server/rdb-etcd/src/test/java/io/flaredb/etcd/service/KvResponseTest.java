@@ -14,6 +14,7 @@ import io.flaredb.etcd.proto.HashPage;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.admission.MemoryBudget;
@@ -65,7 +66,12 @@ class KvResponseTest {
                 space.kv().put(put("k" + i, "v".repeat(500_000)).build());
             }
             var node = space.cluster().store().node();
-            var client = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            var client =
+                    new KeySpaceClient(
+                            node,
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
             KeySpaceResponse first =
                     client.execute(
                                     KeySpaceRequest.newBuilder().setRange(range("k", "l")).build(),
@@ -95,7 +101,12 @@ class KvResponseTest {
         try (TestKeySpace space = new TestKeySpace(directory)) {
             space.kv().put(put("k", "v").build());
             var node = space.cluster().store().node();
-            var client = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            var client =
+                    new KeySpaceClient(
+                            node,
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
             var page = KeySpaceRequest.newBuilder().setHash(HashPage.getDefaultInstance());
             KeySpaceResponse first = client.execute(page.build(), KeySpaceClient.AS_NODE).join();
             page.getHashBuilder()
@@ -129,7 +140,9 @@ class KvResponseTest {
             var client =
                     new KeySpaceClient(
                             space.cluster().store().node(),
-                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
             KeySpaceResponse first =
                     client.execute(
                                     KeySpaceRequest.newBuilder().setRange(range("k", "l")).build(),

@@ -10,6 +10,7 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MoveLeaderRequest;
 import io.flaredb.etcd.proto.StatusRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
@@ -44,7 +45,12 @@ class MoveLeaderTest {
                 admin.cluster()
                         .regions()
                         .forEach(region -> admin.cluster().addPeer(region.id(), second));
-                var sharing = new KeySpaceClient(node, EtcdServer.namespaceOf("a"));
+                var sharing =
+                        new KeySpaceClient(
+                                node,
+                                EtcdServer.namespaceOf("a"),
+                                EtcdRequestLimits.DEFAULT,
+                                false);
                 var mover =
                         new EtcdLeaderMover(
                                 node,

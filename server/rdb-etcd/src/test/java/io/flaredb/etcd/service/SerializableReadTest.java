@@ -18,6 +18,7 @@ import io.flaredb.etcd.proto.AuthRoleRevokePermissionRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.Permission;
 import io.flaredb.etcd.proto.PolicyChange;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -148,7 +149,11 @@ class SerializableReadTest {
     }
 
     private static KeySpaceClient clientOf(StoreServer store) {
-        return new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        return new KeySpaceClient(
+                store.node(),
+                EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                EtcdRequestLimits.DEFAULT,
+                false);
     }
 
     private static KeySpaceRequest requestOf(PolicyChange.Builder change) {

@@ -70,7 +70,11 @@ class WaitingCallsTest {
         admin = new TestCaller(space.channel());
         StoreServer store = space.cluster().store();
         keySpace =
-                new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+                new KeySpaceClient(
+                        store.node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                        EtcdRequestLimits.DEFAULT,
+                        false);
         var binder =
                 new CallBinder(
                         () -> Runnable::run, store.responseBudget(), EtcdRequestLimits.DEFAULT);

@@ -29,6 +29,7 @@ import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchProgressRequest;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.NodeDirectory;
@@ -339,7 +340,7 @@ class EtcdWatchTest {
 
         assertThat(clients).allMatch(client -> client.next().getEventsCount() == 3);
         await().until(() -> clients.stream().filter(client -> client.ended.isDone()).count() >= 2);
-        assertThat(dispatcher.resources().metrics().resets().count()).isEqualTo(2);
+        assertThat(dispatcher.resources.metrics().resets().count()).isEqualTo(2);
     }
 
     @ParameterizedTest
@@ -355,24 +356,22 @@ class EtcdWatchTest {
                         new EtcdWatchLimits(2_000, 1_000, 1 << 20, Duration.ofHours(1)),
                         Duration.ofHours(1),
                         1_000);
-        var reads = dispatcher.resources().metrics().historyReads();
+        var reads = dispatcher.resources.metrics().historyReads();
         List<Client> clients =
                 Stream.generate(() -> new Client(dispatcher)).limit(streams).toList();
 
-        dispatcher
-                .loop()
-                .execute(() -> {
-                    for (int i = 0; i < 200; i++) {
-                        clients.get(i % streams)
-                                .stream
-                                .onRequest(
-                                        create(
-                                                WatchCreateRequest.newBuilder()
-                                                        .setKey(copyFromUtf8(prefix + keyOf(i)))
-                                                        .setStartRevision(start + i / 20)
-                                                        .setPrevKv(i % 2 == 0)));
-                    }
-                });
+        dispatcher.loop.execute(() -> {
+            for (int i = 0; i < 200; i++) {
+                clients.get(i % streams)
+                        .stream
+                        .onRequest(
+                                create(
+                                        WatchCreateRequest.newBuilder()
+                                                .setKey(copyFromUtf8(prefix + keyOf(i)))
+                                                .setStartRevision(start + i / 20)
+                                                .setPrevKv(i % 2 == 0)));
+            }
+        });
 
         clients.forEach(Client::next);
         var responses = clients.stream().map(Client::untilProgress).toList();
@@ -512,7 +511,7 @@ class EtcdWatchTest {
         Client client = new Client(dispatcher);
         client.watch(all().setProgressNotify(true));
 
-        dispatcher.loop().execute(client.stream::endInterval);
+        dispatcher.loop.execute(client.stream::endInterval);
 
         assertThat(client.untilProgress())
                 .extracting(WatchResponse::getWatchId)
@@ -523,7 +522,7 @@ class EtcdWatchTest {
     void limitsTheQueuedRequestsOfAllStreams() throws Exception {
         EtcdWatchDispatcher dispatcher = dispatcher(TINY);
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
-        dispatcher.loop().execute(resumed::join);
+        dispatcher.loop.execute(resumed::join);
         var server =
                 Grpc.newServerBuilderForPort(0, InsecureServerCredentials.create())
                         .directExecutor()
@@ -532,7 +531,7 @@ class EtcdWatchTest {
                                         dispatcher,
                                         new MemoryBudget(
                                                 HeapBudget.ETCD_WATCH_REQUESTS,
-                                                dispatcher.resources().limits().maxUnsentBytes()
+                                                dispatcher.resources.limits().maxUnsentBytes()
                                                         / 2)))
                         .build()
                         .start();
@@ -606,7 +605,12 @@ class EtcdWatchTest {
             admin.auth().grant("reader", Permission.READ, Bytes.utf8(prefix));
             admin.auth().createUser("alice", "reader");
             StoreNode node = cluster.store().node();
-            var secured = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            var secured =
+                    new KeySpaceClient(
+                            node,
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
             dispatchers.add(
                     new EtcdWatchDispatcher(
                             secured, node.watches().resources(), TINY, () -> false));
@@ -647,7 +651,10 @@ class EtcdWatchTest {
         dispatchers.add(
                 new EtcdWatchDispatcher(
                         new KeySpaceClient(
-                                store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME)),
+                                store.node(),
+                                EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                                EtcdRequestLimits.DEFAULT,
+                                false),
                         new WatchResources(
                                 new WatchAdmission(
                                         store.options().environment().accessControl(), shared),

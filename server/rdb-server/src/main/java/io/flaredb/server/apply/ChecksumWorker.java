@@ -2,6 +2,7 @@ package io.flaredb.server.apply;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvStateMachine;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
@@ -94,14 +95,8 @@ public final class ChecksumWorker implements AutoCloseable {
                         pauseAfter(checksum.sizeBytes());
                     }
                     permits.release(); // before the result becomes visible
-                    if (failure == null) {
-                        result.complete(checksum);
-                    } else {
-                        result.completeExceptionally(
-                                failure instanceof CancellationException
-                                        ? shutdownError()
-                                        : failure);
-                    }
+                    boolean isCancelled = failure instanceof CancellationException;
+                    Futures.complete(result, checksum, isCancelled ? shutdownError() : failure);
                     if (failure instanceof DataCorruptionException) {
                         onFatal.accept(failure);
                     }

@@ -30,18 +30,8 @@ import java.util.function.Supplier;
  * checks.
  */
 public final class RegionStateMachine implements StateMachine<ApplyResult> {
-    private final StorageEngine engine;
-    private final KvStateMachine kv;
-    private final DescriptorHolder descriptorHolder;
-    private final ChecksumResults results;
-    private final ChecksumWorker worker;
-    private final RegionClock clock;
-    private final SnapshotPins pins;
-    private final InstallGate installGate;
-    private final Supplier<List<Long>> differingStoreIds;
-    private final Neighbors neighbors;
-    private final Runnable onApplied;
     private final long lastIndexAtStart;
+    private final Replica replica;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
     /** The region metadata that the replica's owner maintains. Updates are durable on return. */
@@ -83,14 +73,14 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     }
 
     /**
-     * Creates the adapter. Call it before the region's Raft group starts.
+     * The parts of a replica that its log drives.
      *
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
      * @param clock follows the stored region time and the stamps in the log
      * @param differingStoreIds supplies the stores that contradict this replica
      */
-    public RegionStateMachine(
+    public record Replica(
             StorageEngine engine,
             KvStateMachine kv,
             DescriptorHolder descriptorHolder,
@@ -101,30 +91,23 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             InstallGate installGate,
             Supplier<List<Long>> differingStoreIds,
             Neighbors neighbors,
-            Runnable onApplied) {
-        this.onApplied = onApplied;
-        this.differingStoreIds = differingStoreIds;
-        this.neighbors = neighbors;
-        this.pins = pins;
-        this.installGate = installGate;
-        this.engine = engine;
-        this.kv = kv;
-        this.descriptorHolder = descriptorHolder;
-        this.results = results;
-        this.worker = worker;
-        this.clock = clock;
-        this.lastIndexAtStart = engine.replicas().log(kv.region()).lastIndex();
+            Runnable onApplied) {}
+
+/** Creates the adapter. Call it before the region's Raft group starts. */
+public RegionStateMachine(Replica replica) {
+this.replica = replica;
+        this.lastIndexAtStart = replica.engine.replicas().log(replica.kv.region()).lastIndex();
         resetClockToStoredTime();
         loadTransactions();
     }
 
     /** Otherwise the first request would read them from disk on an event loop. */
     private void loadTransactions() {
-        kv.transactions();
+        replica.kv.transactions();
     }
 
     private void resetClockToStoredTime() {
-        clock.resetTo(engine.applyState(kv.region()).regionTimeMillis());
+        replica.clock.resetTo(replica.engine.applyState(replica.kv.region()).regionTimeMillis());
     }
 
     @Override
@@ -137,12 +120,12 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
                             ? proposed
                             : RaftCommandCodec.decode(entry.bytes());
             if (command instanceof RaftCommand.Stamped stamped) {
-                clock.onApplied(entry.term(), stamped.timeMillis());
+                replica.clock.onApplied(entry.term(), stamped.timeMillis());
             }
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
-        List<ApplyResult> applied = kv.apply(decoded, admin);
-        onApplied.run();
+        List<ApplyResult> applied = replica.kv.apply(decoded, admin);
+        replica.onApplied.run();
         return applied;
     }
 
@@ -169,19 +152,19 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public KeyRange range() {
-        return kv.bounds().range();
+        return replica.kv.bounds().range();
     }
 
     @Override
     public void checkSnapshot(ApplyState snapshot) {
-        installGate.check();
-        engine.replicas().checkInstallable(kv.region(), kv.bounds(), snapshot);
+        replica.installGate.check();
+        replica.engine.replicas().checkInstallable(replica.kv.region(), replica.kv.bounds(), snapshot);
     }
 
     /** A copy of a damaged replica would give it the majority in the next consistency check. */
     @Override
     public List<Long> differingStoreIds() {
-        return differingStoreIds.get();
+        return replica.differingStoreIds.get();
     }
 
     /** An extension's data can be saved from a replica that has lost its quorum. */
@@ -193,53 +176,53 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     /** A frozen replica rejects snapshots, so it must be able to catch up from the log. */
     @Override
     public boolean allowsCompaction() {
-        return !engine.applyState(kv.region()).mergePhase().isFrozen() && !neighbors.needsLog();
+        return !replica.engine.applyState(replica.kv.region()).mergePhase().isFrozen() && !replica.neighbors.needsLog();
     }
 
     @Override
     public byte[] snapshotMetadata() {
-        return descriptorHolder.current().toByteArray();
+        return replica.descriptorHolder.current().toByteArray();
     }
 
     @Override
     public List<RaftPeer> lastKnownPeers() {
-        return descriptorHolder.peers();
+        return replica.descriptorHolder.peers();
     }
 
     @Override
     public void onSnapshotInstalled(byte[] installed) {
         resetClockToStoredTime();
         loadTransactions();
-        descriptorHolder.installDescriptor(installed);
+        replica.descriptorHolder.installDescriptor(installed);
     }
 
     private final class StoreAdminHandler implements KvStateMachine.AdminHandler {
         @Override
         public void onRangeChanged() {
-            descriptorHolder.publishBounds();
+            replica.descriptorHolder.publishBounds();
         }
 
         /** Skips replayed entries, which could revive a snapshot that has expired. */
         @Override
         public void updatePins(RaftCommand.PinCommand command, long index) {
             if (Long.compareUnsigned(index, lastIndexAtStart) > 0) {
-                pins.apply(command);
+                replica.pins.apply(command);
             }
         }
 
         @Override
         public void updateRegion(Bytes descriptor) {
-            descriptorHolder.applyDescriptor(parse(descriptor));
+            replica.descriptorHolder.applyDescriptor(parse(descriptor));
         }
 
         @Override
         public void split(RaftCommand.Split split, long index, Runnable commit) {
-            neighbors.split(parse(split.descriptor()), index, commit);
+            replica.neighbors.split(parse(split.descriptor()), index, commit);
         }
 
         @Override
         public void beforeMerge(RegionId source) {
-            neighbors.beforeMerge(source);
+            replica.neighbors.beforeMerge(source);
         }
 
         private Region parse(Bytes descriptor) {
@@ -248,7 +231,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             } catch (InvalidProtocolBufferException e) {
                 throw new DataCorruptionException(
                         "the Raft log of region "
-                                + kv.region()
+                                + replica.kv.region()
                                 + " contains corrupt region metadata",
                         e);
             }
@@ -261,14 +244,14 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         @Override
         public void computeHash(long checkId, long index) {
             KeyRange range = range();
-            long generation = engine.replicas().generation(kv.region());
+            long generation = replica.engine.replicas().generation(replica.kv.region());
             CompletableFuture<RegionChecksum> computed =
                     Long.compareUnsigned(index, lastIndexAtStart) > 0
-                            ? worker.start(kv.region(), range)
+                            ? replica.worker.start(replica.kv.region(), range)
                             : CompletableFuture.failedFuture(
                                     new ConsistencyCheckException(
                                             "the replica was started after the check"));
-            results.track(
+            replica.results.track(
                     checkId,
                     computed.thenApply(checksum ->
                             new ChecksumResults.Result(

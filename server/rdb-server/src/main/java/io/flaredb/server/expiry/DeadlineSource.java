@@ -69,5 +69,7 @@ public interface DeadlineSource {
     }
 
     /** Returns the maximum number of keys that {@link #expire} accepts. */
-    int maxKeys();
+    default int maxKeys() {
+        return RaftCommand.Expire.MAX_KEYS;
+    }
 }

@@ -21,16 +21,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Reads the deadlines of CAS keys from the expiry index. A key that has a lease has no deadline.
  */
-public final class KeyDeadlineSource implements DeadlineSource {
+public record KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits)
+        implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
-
-    private final StorageEngine engine;
-    private final LockWaitQueue lockWaits;
-
-    public KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits) {
-        this.lockWaits = lockWaits;
-        this.engine = engine;
-    }
 
     @Override
     public String kind() {
@@ -83,10 +76,5 @@ public final class KeyDeadlineSource implements DeadlineSource {
     public CompletableFuture<ApplyResult> proposeReserved(
             LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
         return lockWaits.expire(tenure.transactions(), keys, () -> tenure.propose(command));
-    }
-
-    @Override
-    public int maxKeys() {
-        return RaftCommand.Expire.MAX_KEYS;
     }
 }

@@ -29,6 +29,11 @@ public sealed interface ExtensionOperation {
         public static final Permissions NONE = new Permissions(false, List.of());
 
         public static final Permissions ADMIN = new Permissions(true, List.of());
+
+        /** Returns the permission for one kind of access to all keys. */
+        public static Permissions allKeys(KeyAccess access) {
+            return new Permissions(false, List.of(new KeyPermission(access, KeyRange.ALL)));
+        }
     }
 
     record KeyPermission(KeyAccess access, KeyRange range) {}
@@ -45,7 +50,13 @@ public sealed interface ExtensionOperation {
             @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
             @Nullable Function<RegionPeer, @Nullable ByteString> fromMemory,
             BiFunction<RegionPeer, ReadProgress, ByteString> read)
-            implements ExtensionOperation {}
+            implements ExtensionOperation {
+        /** Creates a query that runs on a read thread without a delay. */
+        public Query(
+                Permissions permissions, BiFunction<RegionPeer, ReadProgress, ByteString> read) {
+            this(permissions, null, null, read);
+        }
+    }
 
     /**
      * A completed administrative action, for the audit log.

@@ -121,19 +121,9 @@ final class AutoSplitter {
     }
 
     private void onEnded(RegionPeer region, @Nullable Throwable failure) {
-        switch (failure) {
-            case null -> retries.remove(region.id());
-            case RegionException unused -> postpone(region, BUSY_BACKOFF);
-            default -> {
-                if (failureLog.isDue()) {
-                    log.info(
-                            "region {}: the automatic split failed and will be retried: {}",
-                            region.id(),
-                            failure.getMessage());
-                }
-                postpone(region, FAILURE_BACKOFF);
-            }
-        }
+        if (failure == null) { retries.remove(region.id()); } else if (failure instanceof RegionException) { postpone(region, BUSY_BACKOFF); } else {
+if (failureLog.isDue()) { log.info("region {}: the automatic split failed and will be retried: {}", region.id(), failure.getMessage()); }
+postpone(region, FAILURE_BACKOFF); }
     }
 
     private void postpone(RegionPeer region, Duration firstBackoff) {

@@ -90,34 +90,16 @@ public final class HeartbeatTask implements Runnable {
     private static final long MAINTENANCE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long SESSION_EXPIRY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    private final Store store;
     private final TimeSource clock;
     private final Executor maintenanceThreads;
-    private final StoreIdentity self;
-    private final long incarnation;
-    private final ClusterVersion clusterVersion;
-    private final String address;
-    private final StorageEngine engine;
-    private final PolicyFile policy;
-    private final PdClient pd;
-    private final StoreAddressCache addresses;
-    private final ServiceDirectory services;
-    private final PeerRegistry regions;
-    private final ConfChangeCoordinator confChanges;
-    private final MembershipVerifier verifier;
-    private final RegionRecoverer recoverer;
-    private final BanDetector banDetector;
-    private final Supplier<List<Inconsistency>> inconsistencies;
-    private final TrafficMeter traffic;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
     private final RegionSizeTracker sizes;
     private final AutoSplitter splitter;
-    private final BooleanSupplier isStalled;
     private final ServerCondition condition;
     private final @Nullable TlsFiles tls;
     private final LogRateLimiter unconfirmedLog = new LogRateLimiter();
-    private final Duration sessionTtl;
-    private final Consumer<Throwable> onFatal;
     private final Map<RegionId, Integer> leaderlessHeartbeats = new HashMap<>();
     private final Map<Long, Long> reportedVersions = new HashMap<>(); // by region ID
     // Owned by the maintenance thread.
@@ -138,7 +120,7 @@ public final class HeartbeatTask implements Runnable {
     private record Leadership(long term, long nanos) {}
 
     /**
-     * Creates the task.
+     * The parts of a store that its heartbeats report on, and that the responses control.
      *
      * @param incarnation the value with which this process registered
      * @param address the store's advertised address
@@ -147,7 +129,7 @@ public final class HeartbeatTask implements Runnable {
      * @param onFatal called if another store has taken this store's address, or if the data
      *     directory has been replaced or rolled back
      */
-    public HeartbeatTask(
+    public record Store(
             StoreIdentity self,
             long incarnation,
             ClusterVersion clusterVersion,
@@ -169,74 +151,63 @@ public final class HeartbeatTask implements Runnable {
             TrafficMeter traffic,
             Duration sessionTtl,
             ServerEnvironment environment,
-            Consumer<Throwable> onFatal) {
-        this.clock = environment.clock();
-        this.maintenanceThreads = environment.scheduler().platformThreads("region-maintenance");
+            Consumer<Throwable> onFatal) {}
+
+    public HeartbeatTask(Store store) {
+        this.store = store;
+        this.clock = store.environment.clock();
+        this.maintenanceThreads =
+                store.environment.scheduler().platformThreads("region-maintenance");
         this.lastMaintenanceNanos = clock.nanoTime() - MAINTENANCE_INTERVAL_NANOS;
-        this.self = self;
-        this.incarnation = incarnation;
-        this.clusterVersion = clusterVersion;
-        this.address = address;
-        this.engine = engine;
-        this.policy = policy;
-        this.pd = pd;
-        this.addresses = addresses;
-        this.services = services;
-        this.regions = regions;
-        this.confChanges = confChanges;
-        this.verifier = verifier;
-        this.steps = new StepRunner(confChanges, rangeChanges, triggerHeartbeat);
-        this.sizes = new RegionSizeTracker(engine, clock);
+        this.steps = new StepRunner(store.confChanges, store.rangeChanges, store.triggerHeartbeat);
+        this.sizes = new RegionSizeTracker(store.engine, clock);
         this.splitter =
                 new AutoSplitter(
-                        engine.rangeEstimator(), sizes, rangeChanges, clock, maintenanceThreads);
+                        store.engine.rangeEstimator(),
+                        sizes,
+                        store.rangeChanges,
+                        clock,
+                        maintenanceThreads);
         this.lastSessionExpiryNanos = clock.nanoTime() - SESSION_EXPIRY_INTERVAL_NANOS;
-        this.isStalled = isStalled;
-        this.condition = environment.condition();
-        this.tls = TlsFiles.sourceOf(environment.channelCredentials());
-        this.recoverer = recoverer;
-        this.banDetector = banDetector;
-        this.inconsistencies = inconsistencies;
-        this.traffic = traffic;
+        this.condition = store.environment.condition();
+        this.tls = TlsFiles.sourceOf(store.environment.channelCredentials());
         this.fullDiskHandler =
                 new FullDiskHandler(
-                        environment.scheduler(),
-                        engine.replicas().diskSpace(),
-                        regions,
-                        confChanges);
-        this.sessionTtl = sessionTtl;
-        this.onFatal = onFatal;
+                        store.environment.scheduler(),
+                        store.engine.replicas().diskSpace(),
+                        store.regions,
+                        store.confChanges);
     }
 
     @Override
     public void run() {
         try {
-            engine.checkDirectoryNotReplaced();
+            store.engine.checkDirectoryNotReplaced();
         } catch (DataCorruptionException e) {
-            onFatal.accept(e);
+            store.onFatal.accept(e);
             throw e;
         }
         fullDiskHandler.check();
-        banDetector.check();
-        leaderlessHeartbeats.keySet().removeIf(id -> regions.find(id) == null);
-        rejectedRegions.removeIf(id -> regions.find(id) == null);
+        store.banDetector.check();
+        leaderlessHeartbeats.keySet().removeIf(id -> store.regions.find(id) == null);
+        rejectedRegions.removeIf(id -> store.regions.find(id) == null);
         startMaintenanceIfDue();
         // Compact only if that frees enough space, because lagging followers would then need a
         // snapshot.
-        if (engine.replicas().isUsingReservedSpace()
-                && engine.replicas().hasReclaimableLogSpace()) {
-            regions.compactLogs();
+        if (store.engine.replicas().isUsingReservedSpace()
+                && store.engine.replicas().hasReclaimableLogSpace()) {
+            store.regions.compactLogs();
         }
         reportStore();
-        List<StoreStatus> stores = pd.stores(self.clusterId());
-        addresses.update(stores);
-        services.update(stores);
+        List<StoreStatus> stores = store.pd.stores(store.self.clusterId());
+        store.addresses.update(stores);
+        store.services.update(stores);
         for (List<RegionPeer> batch :
-                Lists.partition(List.copyOf(regions.all()), MAX_BATCH_REGIONS)) {
+                Lists.partition(List.copyOf(store.regions.all()), MAX_BATCH_REGIONS)) {
             reportStoreIfOverdue();
             reportLeaders(batch);
         }
-        for (RegionPeer region : regions.all()) {
+        for (RegionPeer region : store.regions.all()) {
             reportStoreIfOverdue();
             if (region.state().leader() != null) {
                 leaderlessHeartbeats.remove(region.id());
@@ -273,8 +244,8 @@ public final class HeartbeatTask implements Runnable {
     private void startMaintenanceIfDue() {
         boolean isDue =
                 clock.nanoTime() - lastMaintenanceNanos
-                                >= Math.min(MAINTENANCE_INTERVAL_NANOS, sessionTtl.toNanos())
-                        || regions.all().stream()
+                                >= Math.min(MAINTENANCE_INTERVAL_NANOS, store.sessionTtl.toNanos())
+                        || store.regions.all().stream()
                                 .anyMatch(region ->
                                         region.isLeader()
                                                 && sizes.estimateOf(region.descriptor()) == null);
@@ -303,7 +274,7 @@ public final class HeartbeatTask implements Runnable {
     /** Returns whether it has split a region. */
     private CompletableFuture<Boolean> maintain() {
         expireIdleSessionsIfDue();
-        List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
+        List<RegionPeer> led = store.regions.all().stream().filter(RegionPeer::isLeader).toList();
         sizes.refresh(
                 led.stream().map(RegionPeer::descriptor).toList(), settings.getMaxSizeBytes());
         return autoSplit
@@ -312,9 +283,11 @@ public final class HeartbeatTask implements Runnable {
     }
 
     private void reportStore() {
-        StorageStats stats = engine.stats();
+        StorageStats stats = store.engine.stats();
         Map<Long, RequestCounts> counts = new HashMap<>();
-        regions.all().forEach(region -> counts.put(region.id().value(), region.requestCounts()));
+        store.regions
+                .all()
+                .forEach(region -> counts.put(region.id().value(), region.requestCounts()));
         StoreHeartbeatRequest.Builder heartbeat = StoreHeartbeatRequest.newBuilder();
         reportedVersions.keySet().retainAll(counts.keySet());
         List<Region> changed = changedRegions();
@@ -322,7 +295,7 @@ public final class HeartbeatTask implements Runnable {
         if (tls != null) {
             heartbeat.addAllEtcdCaKeys(tls.separatedKeys());
         }
-        traffic.report(counts).ifPresent(heartbeat::setTraffic);
+        store.traffic.report(counts).ifPresent(heartbeat::setTraffic);
         StoreStats.Builder reported = StoreStats.newBuilder();
         ProcessUsage.Sampler sampler = process;
         if (sampler != null) {
@@ -330,25 +303,28 @@ public final class HeartbeatTask implements Runnable {
         }
         sendStoreHeartbeat(
                 heartbeat
-                        .setClusterId(self.clusterId())
-                        .setStoreId(self.storeId())
-                        .setAddress(address)
+                        .setClusterId(store.self.clusterId())
+                        .setStoreId(store.self.storeId())
+                        .setAddress(store.address)
                         .setVersion(ClusterVersion.LOCAL)
-                        .setStalled(isStalled.getAsBoolean())
+                        .setStalled(store.isStalled.getAsBoolean())
                         .setCatchingUp(catchingUp)
-                        .setIncarnation(incarnation)
-                        .setPolicyRevision(policy.revision())
+                        .setIncarnation(store.incarnation)
+                        .setPolicyRevision(store.policy.revision())
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
                         .setStats(
                                 reported.setCapacityBytes(stats.diskBytes())
                                         .setAvailableBytes(stats.freeDiskBytes())
                                         .setImpairment(condition.diagnosis().impairment())
-                                        .addAllInconsistencies(inconsistencies.get())
+                                        .addAllInconsistencies(store.inconsistencies.get())
                                         .setUsedBytes(stats.sstBytes())
-                                        .putAllServiceUrls(services.ownUrls())
-                                        .setRegionCount(regions.all().size())
-                                        .setLogPosition(engine.replicas().durableLogPosition())
-                                        .setWritable(engine.replicas().notWritableReason() == null))
+                                        .putAllServiceUrls(store.services.ownUrls())
+                                        .setRegionCount(store.regions.all().size())
+                                        .setLogPosition(
+                                                store.engine.replicas().durableLogPosition())
+                                        .setWritable(
+                                                store.engine.replicas().notWritableReason()
+                                                        == null))
                         .build());
         changed.forEach(
                 region -> reportedVersions.put(region.getId(), region.getEpoch().getVersion()));
@@ -369,7 +345,7 @@ public final class HeartbeatTask implements Runnable {
      * Returns the descriptors with an unreported key range. PD itself created those of version 1.
      */
     private List<Region> changedRegions() {
-        return regions.all().stream()
+        return store.regions.all().stream()
                 .filter(region -> !region.metadata().isMembershipAssumed())
                 .map(RegionPeer::descriptor)
                 .filter(region ->
@@ -380,7 +356,7 @@ public final class HeartbeatTask implements Runnable {
     }
 
     private List<Long> leaderlessRegionIds() {
-        return regions.all().stream()
+        return store.regions.all().stream()
                 .filter(region -> region.state().leader() == null)
                 .limit(MAX_LEADERLESS_REGIONS)
                 .map(region -> region.id().value())
@@ -394,24 +370,26 @@ public final class HeartbeatTask implements Runnable {
     private void sendStoreHeartbeat(StoreHeartbeatRequest heartbeat) {
         try {
             long sentNanos = clock.nanoTime();
-            StoreHeartbeatResponse response = pd.storeHeartbeat(heartbeat);
-            regions.installGate().onHeartbeatAccepted(sentNanos);
+            StoreHeartbeatResponse response = store.pd.storeHeartbeat(heartbeat);
+            store.regions.installGate().onHeartbeatAccepted(sentNanos);
             checkNotRolledBack(response.getLogPosition());
-            clusterVersion.raiseTo(response.getClusterVersion());
-            policy.update(self.clusterId(), response.getPolicy());
+            store.clusterVersion.raiseTo(response.getClusterVersion());
+            store.policy.update(store.self.clusterId(), response.getPolicy());
             settings = response.getRegionSettings();
             autoSplit = response.getAutoSplit();
-            confChanges.setConfiguredReplicas(response.getReplicas());
-            verifier.setDecommissioning(
+            store.confChanges.setConfiguredReplicas(response.getReplicas());
+            store.verifier.setDecommissioning(
                     response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
-            banDetector.setLostStores(response.getLostStoreIdsList());
-            recoverer.start(response.getRecoveriesList());
+            store.banDetector.setLostStores(response.getLostStoreIdsList());
+            store.recoverer.start(response.getRecoveriesList());
         } catch (PdException e) {
             if (e.isAddressTaken()) {
                 try {
-                    engine.replicas().flush(); // after a fork, the log may have been overwritten
+                    store.engine
+                            .replicas()
+                            .flush(); // after a fork, the log may have been overwritten
                 } finally {
-                    onFatal.accept(e);
+                    store.onFatal.accept(e);
                 }
             }
             throw e;
@@ -426,11 +404,12 @@ public final class HeartbeatTask implements Runnable {
      *     process
      */
     private void checkNotRolledBack(long reportedPosition) {
-        if (Long.compareUnsigned(engine.replicas().durableLogPosition(), reportedPosition) < 0) {
-            onFatal.accept(
+        if (Long.compareUnsigned(store.engine.replicas().durableLogPosition(), reportedPosition)
+                < 0) {
+            store.onFatal.accept(
                     PdException.rejected(
                             "store %s has lost writes that it acknowledged since it started: the machine"
-                                            .formatted(Long.toUnsignedString(self.storeId()))
+                                            .formatted(Long.toUnsignedString(store.self.storeId()))
                                     + " was restored from an earlier snapshot"));
         }
     }
@@ -441,15 +420,15 @@ public final class HeartbeatTask implements Runnable {
      */
     private void expireIdleSessionsIfDue() {
         if (clock.nanoTime() - lastSessionExpiryNanos
-                < Math.min(SESSION_EXPIRY_INTERVAL_NANOS, sessionTtl.toNanos())) {
+                < Math.min(SESSION_EXPIRY_INTERVAL_NANOS, store.sessionTtl.toNanos())) {
             return;
         }
         lastSessionExpiryNanos = clock.nanoTime();
-        leaderships.keySet().removeIf(id -> regions.find(id) == null);
-        long cutoffMillis = clock.currentTimeMillis() - sessionTtl.toMillis();
-        for (RegionPeer region : regions.all()) {
+        leaderships.keySet().removeIf(id -> store.regions.find(id) == null);
+        long cutoffMillis = clock.currentTimeMillis() - store.sessionTtl.toMillis();
+        for (RegionPeer region : store.regions.all()) {
             if (region.isLeader()
-                    && hasLedFor(sessionTtl, region)
+                    && hasLedFor(store.sessionTtl, region)
                     && region.stateMachine().sessions().idleSinceMillis() < cutoffMillis) {
                 region.propose(new RaftCommand.ExpireSessions(cutoffMillis))
                         .exceptionally(failure -> {
@@ -485,7 +464,7 @@ public final class HeartbeatTask implements Runnable {
         if (led.isEmpty()) {
             return;
         }
-        List<RegionHeartbeatResponse> responses = pd.regionHeartbeats(requests);
+        List<RegionHeartbeatResponse> responses = store.pd.regionHeartbeats(requests);
         for (int i = 0; i < led.size(); i++) {
             RegionPeer region = led.get(i);
             RegionHeartbeatResponse response = responses.get(i);
@@ -502,13 +481,13 @@ public final class HeartbeatTask implements Runnable {
         DescriptorSync.propose(region);
         RegionHeartbeatRequest.Builder request =
                 steps.newHeartbeat(region)
-                        .setClusterId(self.clusterId())
+                        .setClusterId(store.self.clusterId())
                         .setRegion(region.descriptor())
                         .setLeader(region.self())
                         .setTerm(term)
                         .addAllUnresponsivePeerIds(region.unresponsivePeerIds())
-                        .setIncarnation(incarnation)
-                        .setAppliedIndex(engine.appliedIndex(region.id()));
+                        .setIncarnation(store.incarnation)
+                        .setAppliedIndex(store.engine.appliedIndex(region.id()));
         RangeEstimator.Estimate size = sizes.estimateOf(request.getRegion());
         return size == null
                 ? request.setSizeUnknown(true).build()
@@ -541,7 +520,8 @@ public final class HeartbeatTask implements Runnable {
 
     /** Returns PD's descriptor of a region, or null if PD has no such region at its start key. */
     private @Nullable Region fetchPdDescriptor(RegionPeer region) {
-        return pd.region(self.clusterId(), region.range().startInclusive())
+        return store.pd
+                .region(store.self.clusterId(), region.range().startInclusive())
                 .filter(fromPd -> fromPd.getId() == region.id().value())
                 .orElse(null);
     }
@@ -565,8 +545,9 @@ public final class HeartbeatTask implements Runnable {
 
     /** PD's descriptor is only a hint. The region's other replicas must confirm the removal. */
     private void removeIfConfirmed(RegionPeer peer, Region fromPd) {
-        verifier.remove(fromPd, peer.self())
-                .whenComplete((unused, failure) -> {
+        Futures.whenEnded(
+                store.verifier.remove(fromPd, peer.self()),
+                failure -> {
                     verifying.remove(peer.id());
                     if (failure != null && unconfirmedLog.isDue()) {
                         log.warn(

@@ -2,6 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.logging.LogBurstLimiter;
@@ -63,8 +64,7 @@ final class StepRunner {
                         || response.hasTransferLeaderTo()
                         || response.getMergeRegionId() != 0)
                 && running.add(region.id().value())) {
-            run(region, response)
-                    .whenComplete((unused, failure) -> onEnded(region, response, failure));
+            Futures.whenEnded(run(region, response), failure -> onEnded(region, response, failure));
         }
     }
 

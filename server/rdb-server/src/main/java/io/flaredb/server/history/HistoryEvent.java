@@ -39,12 +39,7 @@ public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
 
     /** Returns the changed key, or null for a range deletion that does not list its keys. */
     public @Nullable Bytes key() {
-        return switch (change) {
-            case KvChange.Put put -> put.key();
-            case KvChange.Delete delete -> delete.key();
-            case KvChange.Expire expire -> expire.key();
-            case KvChange.DeleteRange unused -> null;
-        };
+        return change instanceof KvChange.OfKey single ? single.key() : null;
     }
 
     public boolean affects(KeyRange range) {
@@ -74,8 +69,7 @@ public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
     int payloadBytes() {
         return switch (change) {
             case KvChange.Put put -> put.key().size() + put.value().size();
-            case KvChange.Delete delete -> delete.key().size();
-            case KvChange.Expire expire -> expire.key().size();
+            case KvChange.OfKey removal -> removal.key().size();
             case KvChange.DeleteRange deletion ->
                     deletion.range().startInclusive().size()
                             + deletion.range().endExclusive().size();

@@ -161,18 +161,20 @@ final class AttachmentCleaner {
 
     /** Deletes the applied keys of a lease if it has ended. Completes when they are deleted. */
     CompletableFuture<Void> release(Bytes leaseId) {
-        return loaded.thenCompose(unused -> {
-            synchronized (this) {
-                if (!closed && !index.contains(leaseId)) {
-                    return deletionInFlight(leaseId);
-                }
-            }
-            return lookup.findEnded(List.of(leaseId))
-                    .thenCompose(ended ->
-                            ended.isEmpty()
-                                    ? CompletableFuture.completedFuture(null)
-                                    : onEnded(leaseId));
-        });
+        return Futures.after(
+                loaded,
+                () -> {
+                    synchronized (this) {
+                        if (!closed && !index.contains(leaseId)) {
+                            return deletionInFlight(leaseId);
+                        }
+                    }
+                    return lookup.findEnded(List.of(leaseId))
+                            .thenCompose(ended ->
+                                    ended.isEmpty()
+                                            ? CompletableFuture.completedFuture(null)
+                                            : onEnded(leaseId));
+                });
     }
 
     /**
@@ -205,10 +207,9 @@ final class AttachmentCleaner {
     }
 
     private void runRound() {
-        Futures.started(() -> loaded.isDone() ? loaded : load())
-                .thenRun(this::checkDueLeases)
-                .thenCompose(unused -> deleteQueuedLeases())
-                .whenComplete((unused, failure) -> {
+        var checked = Futures.started(() -> loaded.isDone() ? loaded : load()).thenRun(this::checkDueLeases);
+var deleted = Futures.after(checked, this::deleteQueuedLeases);
+Futures.whenEnded(deleted, failure -> {
                     scheduleNextRound(failure != null);
                     if (failure != null) {
                         report(failure);
@@ -252,8 +253,9 @@ final class AttachmentCleaner {
             if (due.isEmpty()) {
                 return;
             }
-            lookup.read(due, this::onStatus)
-                    .whenComplete((unused, failure) -> {
+            Futures.whenEnded(
+                    lookup.read(due, this::onStatus),
+                    failure -> {
                         if (failure != null) {
                             log.debug("region {} could not check its leases", region.id(), failure);
                         }
@@ -287,9 +289,9 @@ final class AttachmentCleaner {
             queued.clear();
         }
         Set<Bytes> incomplete = new HashSet<>();
-        return Futures.started(() -> deleteBatches(remaining, incomplete))
-                .thenCompose(unused -> deleteByScan(incomplete))
-                .whenComplete((unused, failure) -> {
+        var indexed = Futures.started(() -> deleteBatches(remaining, incomplete));
+var all = Futures.after(indexed, () -> deleteByScan(incomplete));
+return Futures.whenEnded(all, failure -> {
                     if (failure != null) {
                         retryRound(incomplete);
                     }
@@ -400,8 +402,8 @@ final class AttachmentCleaner {
                     "disk full, and the space reserved for deletes is exhausted");
         }
         List<Attachment> rest = attachments.subList(count, attachments.size());
-        return Futures.completeOn(workers, tenure.propose(command))
-                .thenCompose(unused -> propose(rest));
+        return Futures.after(
+                Futures.completeOn(workers, tenure.propose(command)), () -> propose(rest));
     }
 
     /** Reads the pages from a key to the end of the region, each after the previous one is done. */

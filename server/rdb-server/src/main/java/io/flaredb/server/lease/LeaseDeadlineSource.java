@@ -17,14 +17,8 @@ import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Gives the expiry scheduler the deadlines of leases. Thread-safe. */
-public final class LeaseDeadlineSource implements DeadlineSource {
+public record LeaseDeadlineSource(StorageEngine engine) implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
-
-    private final StorageEngine engine;
-
-    public LeaseDeadlineSource(StorageEngine engine) {
-        this.engine = engine;
-    }
 
     @Override
     public String kind() {
@@ -67,10 +61,5 @@ public final class LeaseDeadlineSource implements DeadlineSource {
     @Override
     public boolean isRenewable() {
         return true;
-    }
-
-    @Override
-    public int maxKeys() {
-        return RaftCommand.Expire.MAX_KEYS;
     }
 }

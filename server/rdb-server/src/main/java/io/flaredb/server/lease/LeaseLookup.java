@@ -16,20 +16,15 @@ import java.util.function.Supplier;
 /**
  * Reads the state of leases from the leaders of their regions. Every read is linearizable. Never
  * blocks. Thread-safe.
+ *
+ * @param cluster first needed after the store has joined
  */
-public final class LeaseLookup {
+public record LeaseLookup(Supplier<ClusterClient> cluster) {
     /** The maximum number of leases in one call. */
     static final int MAX_LEASES = SizeLimits.MAX_BATCH_ENTRIES;
 
     /** Long enough for an election, and shorter than the client's default timeout. */
     static final Duration TIMEOUT = Duration.ofSeconds(3);
-
-    private final Supplier<ClusterClient> cluster;
-
-    /** Creates a lookup. It first needs the client after the store has joined. */
-    public LeaseLookup(Supplier<ClusterClient> cluster) {
-        this.cluster = cluster;
-    }
 
     /** Reads at most {@link #MAX_LEASES} leases. See {@link ClusterClient#readLeases}. */
     CompletableFuture<Void> read(Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each) {

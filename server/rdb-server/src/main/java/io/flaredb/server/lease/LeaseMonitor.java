@@ -59,14 +59,7 @@ public final class LeaseMonitor implements AutoCloseable {
     private static final int MAX_INDEX_PAGES = 10;
 
     /** A write that attaches keys to leases of other regions. Compared by identity. */
-    private static final class AttachingWrite {
-        final Set<Bytes> leaseIds;
-        final CompletableFuture<Void> finished = new CompletableFuture<>();
-
-        AttachingWrite(Set<Bytes> leaseIds) {
-            this.leaseIds = leaseIds;
-        }
-    }
+    private record AttachingWrite(Set<Bytes> leaseIds, CompletableFuture<Void> finished) {}
 
     private final ControlLoop loop;
     private final StorageEngine engine;
@@ -149,7 +142,7 @@ public final class LeaseMonitor implements AutoCloseable {
             Set<Bytes> leaseIds,
             Function<@Nullable Command, CompletableFuture<R>> propose) {
         var reserved = reserve(RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
-        AttachingWrite write = new AttachingWrite(leaseIds);
+        AttachingWrite write = new AttachingWrite(leaseIds, new CompletableFuture<>());
         // Register first: a release that misses this write began before the check, which then sees
         // the end.
         attaching.add(write);
@@ -180,16 +173,11 @@ public final class LeaseMonitor implements AutoCloseable {
             LeaderTenure tenure, Bytes leaseId, Consistency consistency) {
         RegionPeer region = tenure.peer();
         var reserved = reserve(0);
-        CompletableFuture<?>[] writes =
-                attaching.stream()
-                        .filter(write -> write.leaseIds.contains(leaseId))
-                        .map(write -> write.finished)
-                        .toArray(CompletableFuture[]::new);
-        CompletableFuture<Boolean> released =
-                CompletableFuture.allOf(writes)
-                        .thenCompose(unused ->
-                                region.readIndex(consistency)) // a deposed leader would miss keys
-                        .thenCompose(unused -> {
+        var writes = attaching.stream().filter(write -> write.leaseIds.contains(leaseId)).toList();
+        var attached = Futures.forEach(writes, AttachingWrite::finished);
+// A deposed leader would miss keys.
+var confirmed = Futures.after(attached, () -> region.readIndex(consistency));
+CompletableFuture<Boolean> released = confirmed.thenCompose(unused -> {
                             AttachmentCleaner cleaner = currentCleaner(region);
                             if (cleaner == null || cleaner.tenure() != tenure) {
                                 throw tenure.endedError();
@@ -208,7 +196,7 @@ public final class LeaseMonitor implements AutoCloseable {
                         })
                         .copy(); // the timeout must not skip the release of memory
         Future<?> timeout = loop.schedule(MAX_RELEASE_WAIT, () -> released.complete(false));
-        return released.whenComplete((unused, unused2) -> timeout.cancel(false));
+        return Futures.always(released, () -> timeout.cancel(false));
     }
 
     /**

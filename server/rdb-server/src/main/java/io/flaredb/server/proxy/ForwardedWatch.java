@@ -1,32 +1,29 @@
 package io.flaredb.server.proxy;
 
+import io.flaredb.net.flow.Futures;
 import static io.flaredb.rpc.ByteStrings.toProto;
 
-import com.google.protobuf.ByteString;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchNotification;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.watch.WatchHandler;
+import io.flaredb.server.watch.WatchSink;
 import io.flaredb.server.watch.WatchStream;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,11 +47,8 @@ final class ForwardedWatch implements WatchStream {
     private static final int LARGE_RESPONSE_BYTES = 8 * 1024;
 
     private final WatchProxy proxy;
-    private final ClusterClient cluster;
-    private final Timer timer;
-    private final Function<Throwable, RequestFailure> classifier;
     private final CallerIdentity caller;
-    private final WatchProxy.Call call;
+    private final WatchSink<WatchResponse> call;
 
     // The following fields are guarded by this.
     private final WatchResponse.Builder response = WatchResponse.newBuilder();
@@ -66,17 +60,10 @@ final class ForwardedWatch implements WatchStream {
     private int idleTicks;
     private boolean ended;
 
-    ForwardedWatch(
-            WatchProxy proxy,
-            ClusterClient cluster,
-            Timer timer,
-            Function<Throwable, RequestFailure> classifier,
-            CallerIdentity caller,
-            WatchProxy.Call call) {
+    ForwardedWatch(WatchProxy proxy, CallerIdentity caller, WatchSink<WatchResponse> call) {
+
         this.proxy = proxy;
-        this.cluster = cluster;
-        this.timer = timer;
-        this.classifier = classifier;
+
         this.caller = caller;
         this.call = call;
     }
@@ -87,10 +74,7 @@ final class ForwardedWatch implements WatchStream {
 
     synchronized void start(WatchRequest request) {
         try {
-            range =
-                    new KeyRange(
-                            bound("start_key", request.getStartKey()),
-                            bound("end_key", request.getEndKey()));
+            range = WatchHandler.rangeOf(request.getStartKey(), request.getEndKey());
             RequestFailure denial = proxy.findDenial(caller, range);
             if (denial != null) {
                 fail(denial);
@@ -104,31 +88,19 @@ final class ForwardedWatch implements WatchStream {
                                 ? WatchOptions.DEFAULT.withInitialState()
                                 : WatchOptions.DEFAULT;
                 startUpstream(from == null ? options : options.from(from));
-                timer.after(TICK_NANOS, this::tick);
+                proxy.timer.after(TICK_NANOS, this::tick);
             }
-        } catch (InvalidRequestException e) {
-            fail(classifier.apply(e));
+        } catch (InvalidRequestException | IllegalArgumentException e) {
+            fail(proxy.classifier.apply(e));
         }
-    }
-
-    private static Bytes bound(String field, ByteString key) {
-        if (key.size() > SizeLimits.MAX_BOUND_BYTES) {
-            throw new InvalidRequestException(
-                    "%s is %d bytes; the maximum is %d"
-                            .formatted(field, key.size(), SizeLimits.MAX_BOUND_BYTES));
-        }
-        return Bytes.wrap(key.toByteArray());
     }
 
     private void startUpstream(WatchOptions options) {
         Upstream started = new Upstream(options);
         upstream = started;
-        started.watcher
-                .start(
-                        Deadline.after(
-                                options.cursor() == null ? START_TIMEOUT : RESUME_TIMEOUT,
-                                () -> started.closed))
-                .whenComplete((unused, error) -> {
+        Duration timeout = options.cursor() == null ? START_TIMEOUT : RESUME_TIMEOUT;
+var established = started.watcher.start(Deadline.after(timeout, () -> started.closed));
+Futures.whenEnded(established, error -> {
                     if (error != null) {
                         started.onError(error);
                     }
@@ -145,7 +117,7 @@ final class ForwardedWatch implements WatchStream {
     }
 
     private synchronized void tick() {
-        if (ended || timer.isClosed()) {
+        if (ended || proxy.timer.isClosed()) {
             return;
         }
         // The client would abandon a silent call, so a watch that is resuming repeats its cursor.
@@ -153,7 +125,7 @@ final class ForwardedWatch implements WatchStream {
         if (upstream != null
                 && upstream.disconnection != null
                 && upstream.timeout.tick(proxy.resumedWatches())) {
-            fail(classifier.apply(new UnavailableException(upstream.disconnection)));
+            fail(proxy.classifier.apply(new UnavailableException(upstream.disconnection)));
         } else if (known != null && ++idleTicks >= IDLE_TICKS) {
             cursor = known;
             if (call.isReady()) {
@@ -163,7 +135,7 @@ final class ForwardedWatch implements WatchStream {
                 closeUpstream();
             }
         }
-        timer.after(TICK_NANOS, this::tick);
+        proxy.timer.after(TICK_NANOS, this::tick);
     }
 
     /** Sends the collected events, if any, with the cursor. */
@@ -262,7 +234,7 @@ final class ForwardedWatch implements WatchStream {
                     resumingFrom == null
                             ? null
                             : "the leaders of the regions have not accepted the watch; resume on another node";
-            this.watcher = cluster.newWatcher(range, options, KvProxy.userOf(caller), this);
+            this.watcher = proxy.cluster.newWatcher(range, options, KvProxy.userOf(caller), this);
         }
 
         @Override
@@ -322,7 +294,7 @@ final class ForwardedWatch implements WatchStream {
         public void onError(Throwable error) {
             synchronized (ForwardedWatch.this) {
                 if (upstream == this) {
-                    fail(classifier.apply(error));
+                    fail(proxy.classifier.apply(error));
                 }
             }
         }

@@ -1,5 +1,7 @@
 package io.flaredb.server.proxy;
 
+import static io.flaredb.server.request.RequestFailure.noEffect;
+
 import com.google.protobuf.Message;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.RejectionReason;
@@ -286,10 +288,6 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 Code.UNKNOWN,
                 "the outcome is unknown: " + (closed ? SHUTTING_DOWN : cause.getMessage()),
                 cause);
-    }
-
-    private static RequestFailure noEffect(Code code, String reason, @Nullable Throwable cause) {
-        return new RequestFailure(code, "the request had no effect: " + reason, cause);
     }
 
     /**

@@ -1,5 +1,7 @@
 package io.flaredb.server.proxy;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
@@ -11,6 +13,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.watch.WatchSink;
 import io.flaredb.server.watch.WatchStream;
 import java.time.Duration;
 import java.util.HashMap;
@@ -39,33 +42,20 @@ public final class WatchProxy {
             new RequestFailure(
                     Code.UNAVAILABLE, "the store is shutting down; resume on another node", null);
 
-    private final ClusterClient cluster;
-    private final Timer timer = new Timer("watch-proxy-timer");
+    final ClusterClient cluster;
+    final Timer timer = new Timer("watch-proxy-timer");
     private final WatchLimits limits;
     private final WatchHandler handler;
-    private final Function<Throwable, RequestFailure> classifier;
+    final Function<Throwable, RequestFailure> classifier;
 
     // The following fields are guarded by this.
     private final Map<ForwardedWatch, Integer> watches = new HashMap<>(); // with their slots
-    private final Map<String, Integer> countByUser = new HashMap<>();
+    private final Multiset<String> countByUser = HashMultiset.create();
     private final SequencedMap<ForwardedWatch, Long> unsent = new LinkedHashMap<>(); // oldest first
     private int count;
     private long unsentBytes;
     private boolean closed;
     private long resumedWatches;
-
-    /** The transport of one {@code Watch} call. No method may block. */
-    public interface Call {
-        /** Returns whether all responses have been sent. {@link WatchStream#onReady} follows. */
-        boolean isReady();
-
-        void send(WatchResponse response);
-
-        void fail(RequestFailure failure);
-
-        /** Ends the call and discards its unsent response. */
-        void reset();
-    }
 
     WatchProxy(
             ClusterClient cluster,
@@ -79,8 +69,9 @@ public final class WatchProxy {
     }
 
     /** Starts a watch, and reports everything to the call, including an invalid request. */
-    public WatchStream open(WatchRequest request, CallerIdentity caller, Call call) {
-        ForwardedWatch watch = new ForwardedWatch(this, cluster, timer, classifier, caller, call);
+    public WatchStream open(
+            WatchRequest request, CallerIdentity caller, WatchSink<WatchResponse> call) {
+        ForwardedWatch watch = new ForwardedWatch(this, caller, call);
         RequestFailure rejection = admit(watch, limits.slotsOf(request.getSerializedSize()));
         if (rejection == null) {
             watch.start(request);
@@ -104,11 +95,11 @@ public final class WatchProxy {
         }
         CallerIdentity caller = watch.caller();
         if (caller.kind() == CallerIdentity.Kind.USER) {
-            int own = countByUser.getOrDefault(caller.name(), 0);
+            int own = countByUser.count(caller.name());
             if (own + slots > limits.maxWatchesPerUser()) {
                 return tooMany("the store forwards %d for user %s".formatted(own, caller.name()));
             }
-            countByUser.put(caller.name(), own + slots);
+            countByUser.add(caller.name(), slots);
         }
         watches.put(watch, slots);
         count += slots;
@@ -138,8 +129,7 @@ public final class WatchProxy {
         int slots = Objects.requireNonNullElse(watches.remove(watch), 0);
         count -= slots;
         if (watch.caller().kind() == CallerIdentity.Kind.USER) {
-            countByUser.computeIfPresent(
-                    watch.caller().name(), (unused, own) -> own == slots ? null : own - slots);
+            countByUser.remove(watch.caller().name(), slots);
         }
     }
 

@@ -27,11 +27,17 @@ public record ReadSource(StorageEngine engine) {
                     KvMethod.CAS_COUNT,
                     KvMethod.EXPORT_EXTENSIONS);
 
-    /** Builds the response to a read. */
-    @FunctionalInterface
-    public interface Query<R> {
-        /** Reads {@code data}. Remaining TTLs are relative to {@code timeMillis}. */
-        R run(KvView data, KeyRange regionRange, LongSupplier timeMillis);
+    /**
+     * The data that a read sees.
+     *
+     * @param range the range of the region
+     * @param timeMillis the time from which the remaining TTLs are computed
+     */
+    public record View(KvView data, KeyRange range, LongSupplier timeMillis) {
+        /** Returns the part of a range that lies in the region. */
+        public KeyRange clip(KeyRange keys) {
+            return keys.intersect(range);
+        }
     }
 
     /** Throws {@link IllegalArgumentException} if a request names a snapshot but cannot use one. */
@@ -45,21 +51,21 @@ public record ReadSource(StorageEngine engine) {
     }
 
     /** Returns a function that runs a query on a replica, or throws SnapshotNotFound. */
-    public <R> Function<RegionPeer, R> bind(RegionContext target, Query<R> query) {
+    public <R> Function<RegionPeer, R> bind(RegionContext target, Function<View, R> query) {
         long timestamp = target.getSnapshotTimestamp();
         return timestamp == 0
-                ? region -> query.run(engine, region.range(), region.clock()::nowMillis)
+                ? region -> query.apply(new View(engine, region.range(), region.clock()::nowMillis))
                 : region -> readPin(region, timestamp, query);
     }
 
-    private static <R> R readPin(RegionPeer region, long timestamp, Query<R> query) {
+    private static <R> R readPin(RegionPeer region, long timestamp, Function<View, R> query) {
         KeyRange range = region.range();
         SnapshotPins.Pin pin = region.pins().find(timestamp);
         if (pin == null || !pin.serves(range)) {
             throw RegionErrors.snapshotNotFound(region, timestamp);
         }
         try {
-            return query.run(pin.view(), range, () -> 0);
+            return query.apply(new View(pin.view(), range, () -> 0));
         } catch (PinnedView.ReleasedException ignored) {
             if (!pin.equals(region.pins().find(timestamp))) {
                 return readPin(region, timestamp, query); // a split or merge may have replaced it

@@ -158,8 +158,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         CompletableFuture<Boolean> lost =
                 earlier == null ? loop.submit(() -> execute(update)) : earlier.result();
         updates.put(update, pending(lost));
-        return orBusy(lost, range)
-                .whenComplete((unused, unused2) -> removeIfDone(update))
+        return Futures.always(orBusy(lost, range), () -> removeIfDone(update))
                 .thenApply(value -> SnapshotUpdateResponse.newBuilder().setLost(value).build());
     }
 
@@ -172,7 +171,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
     private CompletableFuture<Boolean> execute(Update update) {
         var protocol = new SnapshotProtocol(cluster.get(), update.range());
         return update.release()
-                ? protocol.release(update.timestamp(), update.handle()).thenApply(unused -> false)
+                ? Futures.thenReturn(protocol.release(update.timestamp(), update.handle()), false)
                 : protocol.renew(update.timestamp(), update.handle())
                         .thenApply(renewed -> !renewed);
     }
@@ -188,13 +187,9 @@ public final class SnapshotCoordinator implements AutoCloseable {
                 return;
             }
         }
-        new SnapshotCut(
-                        loop,
-                        first.id(),
-                        new SnapshotProtocol(cluster.get(), range),
-                        () -> waitingResults(range))
-                .start()
-                .whenComplete((unused, failure) -> onAttemptEnded(range, failure));
+        var protocol = new SnapshotProtocol(cluster.get(), range);
+var cut = new SnapshotCut(loop, first.id(), protocol, () -> waitingResults(range));
+Futures.whenEnded(cut.start(), failure -> onAttemptEnded(range, failure));
     }
 
     private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {

@@ -4,6 +4,7 @@ import static io.flaredb.server.readsnapshot.SnapshotProtocol.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.SnapshotHandle;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
@@ -64,7 +65,7 @@ final class SnapshotCut extends Procedure<Long> {
                     stores.add(key);
                     delayMillis = Math.max(delayMillis, response.getDelayMs());
                 }),
-                unused -> limitRate());
+                this::limitRate);
     }
 
     private void limitRate() {
@@ -73,8 +74,7 @@ final class SnapshotCut extends Procedure<Long> {
         enter(
                 State.RATE_LIMITING,
                 allowed,
-                unused2 ->
-                        enter(State.CHECKING_ORACLE, protocol.timestamp(), unused3 -> prepare()));
+                () -> enter(State.CHECKING_ORACLE, protocol.timestamp(), this::prepare));
     }
 
     private void prepare() {
@@ -96,7 +96,7 @@ final class SnapshotCut extends Procedure<Long> {
         enter(
                 State.HOLDING,
                 broadcast(request(Step.STEP_HOLD)),
-                unused ->
+                () ->
                         enter(
                                 State.ALLOCATING_TIMESTAMP,
                                 protocol.timestamp(),
@@ -108,7 +108,7 @@ final class SnapshotCut extends Procedure<Long> {
         enter(
                 State.CUTTING,
                 broadcast(request(Step.STEP_CUT, timestamp, sharing.keySet())),
-                unused -> {
+                () -> {
                     succeeded = true;
                     sharing.values().forEach(each -> each.complete(timestamp));
                     finish(timestamp);
@@ -121,13 +121,10 @@ final class SnapshotCut extends Procedure<Long> {
         if (succeeded || holdIds.isEmpty()) {
             return;
         }
-        var aborted =
-                CompletableFuture.allOf(
-                        sendToAll(request(Step.STEP_ABORT)).toArray(CompletableFuture<?>[]::new));
+        var aborted = Futures.forEach(sendToAll(request(Step.STEP_ABORT)), sent -> sent);
         if (timestamp != 0) {
             var everyHandle = new SnapshotHandle("", 0, 0, false);
-            aborted.handle((unused2, unused3) -> true)
-                    .thenCompose(unused2 -> protocol.release(timestamp, everyHandle));
+            Futures.always(aborted, () -> protocol.release(timestamp, everyHandle));
         }
     }
 

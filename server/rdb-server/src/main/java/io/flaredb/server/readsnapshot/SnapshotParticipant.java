@@ -221,12 +221,11 @@ public final class SnapshotParticipant implements AutoCloseable {
         CompletableFuture<?> done = CompletableFuture.completedFuture(true);
         for (var batch : Lists.partition(proposals, REGIONS_PER_BATCH)) {
             done =
-                    done.thenCompose(unused ->
-                            CompletableFuture.allOf(
-                                            batch.stream()
-                                                    .map(Supplier::get)
-                                                    .toArray(CompletableFuture<?>[]::new))
-                                    .whenCompleteAsync((unused2, unused3) -> {}, thread));
+                    Futures.after(
+                            done,
+                            () ->
+                                    Futures.forEach(batch, Supplier::get)
+                                            .whenCompleteAsync((unused2, unused3) -> {}, thread));
         }
         return done;
     }

@@ -86,13 +86,9 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
     /** Renews a handle. The result is false if some region no longer has it. */
     CompletableFuture<Boolean> renew(long timestamp, SnapshotHandle handle) {
         List<SnapshotStepResponse> responses = new CopyOnWriteArrayList<>();
-        return update(
-                        request(Step.STEP_RENEW, timestamp, List.of(handle)),
-                        responses,
-                        MAX_UPDATE_ROUNDS)
-                .thenCompose(unused ->
-                        probe(responses, request(Step.STEP_PROBE, timestamp, List.of(handle))))
-                .exceptionallyCompose(failure ->
+        var renewal = request(Step.STEP_RENEW, timestamp, List.of(handle));
+var probe = request(Step.STEP_PROBE, timestamp, List.of(handle));
+return Futures.after(update(renewal, responses, MAX_UPDATE_ROUNDS), () -> probe(responses, probe)).exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof SnapshotLostException
                                 ? CompletableFuture.completedFuture(false)
                                 : CompletableFuture.failedFuture(failure));
@@ -104,10 +100,10 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
         CompletableFuture<?> done = CompletableFuture.completedFuture(true);
         for (SnapshotStepResponse response : responses) {
             for (ScannedRange part : response.getUnpinnedList()) {
-                done = done.thenCompose(unused -> send(rangeOf(part).startInclusive(), probe));
+                done = Futures.after(done, () -> send(rangeOf(part).startInclusive(), probe));
             }
         }
-        return done.thenApply(unused -> true);
+        return Futures.thenReturn(done, true);
     }
 
     CompletableFuture<?> release(long timestamp, SnapshotHandle handle) {
@@ -130,12 +126,9 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
             throw regionsChanged();
         }
         List<CompletableFuture<?>> sent = new ArrayList<>();
-        return locate(
-                        updated,
-                        (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)))
-                .thenCompose(unused ->
-                        CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new)))
-                .thenCompose(unused -> update(step, responses, rounds - 1));
+        var located = locate(updated, (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)));
+var answered = Futures.after(located, () -> Futures.forEach(sent, each -> each));
+return Futures.after(answered, () -> update(step, responses, rounds - 1));
     }
 
     CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {
@@ -172,9 +165,7 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
     }
 
     static KeyRange rangeOf(ScannedRange range) {
-        return new KeyRange(
-                Bytes.wrap(range.getStartKey().toByteArray()),
-                Bytes.wrap(range.getEndKey().toByteArray()));
+        return ByteStrings.toRange(range.getStartKey(), range.getEndKey());
     }
 
     static ScannedRange toProto(KeyRange range) {

@@ -78,13 +78,13 @@ final class WriteHold {
     CompletableFuture<?> prepare(List<LeaderTenure> led) {
         enter(State.PREPARED, PREPARED_TIMEOUT);
         Set<UUID> earlier = led.stream().flatMap(this::writers).collect(Collectors.toSet());
-        return allOf(
-                led.stream()
-                        .map(tenure ->
-                                awaitWriters(
-                                        tenure,
-                                        CompletableFuture.completedFuture(true),
-                                        earlier::contains)));
+        return Futures.forEach(
+                led,
+                tenure ->
+                        awaitWriters(
+                                tenure,
+                                CompletableFuture.completedFuture(true),
+                                earlier::contains));
     }
 
     private Stream<UUID> writers(LeaderTenure tenure) {
@@ -105,13 +105,13 @@ final class WriteHold {
                                     tenure.peer().proposer().barrier().newHold(),
                                     new CompletableFuture<>())));
             lastStep =
-                    allOf(
-                            regions.stream()
-                                    .map(each ->
-                                            awaitWriters(
-                                                    each.tenure(),
-                                                    each.hold().preparesEnded(),
-                                                    id -> true)));
+                    Futures.forEach(
+                            regions,
+                            each ->
+                                    awaitWriters(
+                                            each.tenure(),
+                                            each.hold().preparesEnded(),
+                                            id -> true));
         }
         require(State.DRAINING);
         return lastStep.thenApply(unused -> regions.stream().map(HeldRegion::tenure).toList());
@@ -134,19 +134,15 @@ final class WriteHold {
             end(State.CUT);
             List<Supplier<CompletableFuture<?>>> cuts = new ArrayList<>();
             for (HeldRegion each : regions) {
-                CompletableFuture<?> pinned =
-                        each.due()
-                                .thenCompose(unused -> log(each.tenure(), cut))
-                                .whenComplete((unused, unused2) -> each.hold().resumeReads());
+                var logged = Futures.after(each.due(), () -> log(each.tenure(), cut));
+CompletableFuture<?> pinned = Futures.always(logged, each.hold()::resumeReads);
                 each.hold().resumeAfter(() -> each.due().complete(true));
                 cuts.add(() -> {
                     each.hold().end();
                     return pinned;
                 });
             }
-            lastStep =
-                    SnapshotParticipant.inBatches(cuts, thread)
-                            .whenComplete((unused, unused2) -> abort());
+            lastStep = Futures.always(SnapshotParticipant.inBatches(cuts, thread), this::abort);
         }
         require(State.CUT);
         return lastStep;
@@ -212,10 +208,6 @@ final class WriteHold {
         }
         state = outcome;
         stateStartNanos = nowNanos;
-    }
-
-    private static CompletableFuture<?> allOf(Stream<CompletableFuture<?>> steps) {
-        return CompletableFuture.allOf(steps.toArray(CompletableFuture<?>[]::new));
     }
 
     /**

@@ -4,6 +4,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -49,20 +50,11 @@ final class InFlightWrites {
         if (earlier != null) {
             return earlier;
         }
-        try {
-            proposal.get()
-                    .whenComplete((applied, failure) -> {
-                        outcomes.remove(key); // first, so that a retry after a failure is proposed
-                        if (failure == null) {
-                            outcome.complete(applied);
-                        } else {
-                            outcome.completeExceptionally(failure);
-                        }
-                    });
-        } catch (RuntimeException | Error e) {
-            outcomes.remove(key);
-            outcome.completeExceptionally(e);
-        }
+        Futures.started(proposal)
+                .whenComplete((applied, failure) -> {
+                    outcomes.remove(key); // first, so that a retry after a failure is proposed
+                    Futures.complete(outcome, applied, failure);
+                });
         return outcome;
     }
 }

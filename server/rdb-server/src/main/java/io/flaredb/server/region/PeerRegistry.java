@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.session.SessionCache;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
@@ -227,7 +228,7 @@ public final class PeerRegistry {
      */
     public void compactLogs() {
         for (RegionPeer peer : peers.values()) {
-            compactLog(peer)
+            Futures.started(() -> peer.group().snapshot())
                     .whenComplete((done, failure) -> {
                         if (failure != null) {
                             log.debug(
@@ -236,14 +237,6 @@ public final class PeerRegistry {
                                     failure);
                         }
                     });
-        }
-    }
-
-    private static CompletableFuture<Void> compactLog(RegionPeer peer) {
-        try {
-            return peer.group().snapshot();
-        } catch (RegionException starting) {
-            return CompletableFuture.failedFuture(starting);
         }
     }
 
@@ -372,7 +365,7 @@ public final class PeerRegistry {
                         ? new RaftConfiguration(peer.metadata().peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
-                new RegionStateMachine(
+                new RegionStateMachine(new RegionStateMachine.Replica(
                         engine,
                         peer.stateMachine(),
                         peer.metadata(),
@@ -383,7 +376,7 @@ public final class PeerRegistry {
                         installGate,
                         peer::differingStoreIds,
                         new LocalNeighbors(peer),
-                        loop::signal);
+                        loop::signal));
         peer.checksums().setListener(result -> onChecksum.accept(peer, result));
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);

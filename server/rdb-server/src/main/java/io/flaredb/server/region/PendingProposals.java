@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import java.util.concurrent.CompletableFuture;
@@ -53,14 +54,8 @@ final class PendingProposals {
 
     private CompletableFuture<ApplyResult> submit(
             Supplier<CompletableFuture<ApplyResult>> proposal) {
-        try {
-            return pauses.get() > 0
-                    ? CompletableFuture.failedFuture(
-                            RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER))
-                    : proposal.get();
-        } catch (RuntimeException | Error e) { // otherwise the count would leak
-            return CompletableFuture.failedFuture(e);
-        }
+        if (pauses.get() > 0) { return CompletableFuture.failedFuture(RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER)); }
+return Futures.started(proposal); // an exception would leak the count
     }
 
     synchronized CompletableFuture<Void> pause() {

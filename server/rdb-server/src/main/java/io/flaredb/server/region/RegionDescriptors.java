@@ -1,12 +1,11 @@
 package io.flaredb.server.region;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.ByteStrings;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.RegionBounds;
@@ -21,7 +20,7 @@ public final class RegionDescriptors {
 
     /** Returns the key range of a region. */
     public static KeyRange rangeOf(Region region) {
-        return new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey()));
+        return ByteStrings.toRange(region.getStartKey(), region.getEndKey());
     }
 
     /** Returns the key range and the epoch version of a region. */
@@ -34,9 +33,8 @@ public final class RegionDescriptors {
         return bounds.version() == 0
                 ? region
                 : region.toBuilder()
-                        .setStartKey(
-                                ByteString.copyFrom(bounds.range().startInclusive().unsafeArray()))
-                        .setEndKey(ByteString.copyFrom(bounds.range().endExclusive().unsafeArray()))
+                        .setStartKey(ByteStrings.toProto(bounds.range().startInclusive()))
+                        .setEndKey(ByteStrings.toProto(bounds.range().endExclusive()))
                         .setEpoch(region.getEpoch().toBuilder().setVersion(bounds.version()))
                         .build();
     }
@@ -73,9 +71,5 @@ public final class RegionDescriptors {
     /** Converts a Raft identity to a peer. */
     public static Peer protoPeer(RaftPeer peer) {
         return Peer.newBuilder().setId(peer.peerId()).setStoreId(peer.storeId()).build();
-    }
-
-    private static Bytes bytes(ByteString key) {
-        return Bytes.wrap(key.toByteArray());
     }
 }

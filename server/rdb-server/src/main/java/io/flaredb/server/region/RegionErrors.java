@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.KeyNotInRegion;
@@ -20,7 +21,6 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
-import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 
 /** Creates the {@link RegionException}s with which a store rejects requests. */
@@ -29,10 +29,8 @@ public final class RegionErrors {
     private RegionErrors() {}
 
     public static RegionException regionNotFound(long regionId) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setRegionNotFound(RegionNotFound.newBuilder().setRegionId(regionId))
-                        .build());
+        var error = RegionNotFound.newBuilder().setRegionId(regionId);
+        return new RegionException(RegionError.newBuilder().setRegionNotFound(error).build());
     }
 
     /**
@@ -44,20 +42,14 @@ public final class RegionErrors {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(region.id().value());
         // This replica may have just stepped down and still name itself as the leader.
         if (leader != null && !leader.equals(RegionDescriptors.raftPeer(region.self()))) {
-            error.setLeader(
-                    io.flaredb.proto.meta.Peer.newBuilder()
-                            .setId(leader.peerId())
-                            .setStoreId(leader.storeId()));
+            error.setLeader(RegionDescriptors.protoPeer(leader));
         }
         return new RegionException(RegionError.newBuilder().setNotLeader(error).build());
     }
 
     /** Maps a Raft failure to the exception that the caller receives. */
     public static RuntimeException of(RegionPeer region, Throwable failure) {
-        Throwable cause =
-                failure instanceof CompletionException && failure.getCause() != null
-                        ? failure.getCause()
-                        : failure;
+        Throwable cause = Futures.unwrap(failure);
         return switch (cause) {
             case NotLeaderException e -> notLeader(region, e.leader().orElse(null));
             // The replica has failed, is stopping or is incomplete, so the client should try
@@ -70,10 +62,8 @@ public final class RegionErrors {
     }
 
     static RegionException epochNotMatch(Region current) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setEpochNotMatch(EpochNotMatch.newBuilder().addCurrentRegions(current))
-                        .build());
+        var error = EpochNotMatch.newBuilder().addCurrentRegions(current);
+        return new RegionException(RegionError.newBuilder().setEpochNotMatch(error).build());
     }
 
     /** Returns the error of a region that a merge has stopped. */
@@ -86,11 +76,8 @@ public final class RegionErrors {
 
     static RegionException keyNotInRegion(Bytes key, Region region) {
         var wireKey = UnsafeByteOperations.unsafeWrap(key.unsafeArray());
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setKeyNotInRegion(
-                                KeyNotInRegion.newBuilder().setKey(wireKey).setRegion(region))
-                        .build());
+        var error = KeyNotInRegion.newBuilder().setKey(wireKey).setRegion(region);
+        return new RegionException(RegionError.newBuilder().setKeyNotInRegion(error).build());
     }
 
     /**
@@ -99,10 +86,8 @@ public final class RegionErrors {
      * @param clusterId the store's cluster ID
      */
     public static RegionException clusterMismatch(long clusterId) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setClusterMismatch(ClusterMismatch.newBuilder().setClusterId(clusterId))
-                        .build());
+        var error = ClusterMismatch.newBuilder().setClusterId(clusterId);
+        return new RegionException(RegionError.newBuilder().setClusterMismatch(error).build());
     }
 
     /** The store cannot accept the request yet. */
@@ -136,12 +121,8 @@ public final class RegionErrors {
      * @param minSessionStartMillis the earliest start that the region accepts for a new session
      */
     public static RegionException sessionExpired(long minSessionStartMillis) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setSessionExpired(
-                                SessionExpired.newBuilder()
-                                        .setMinSessionStartMs(minSessionStartMillis))
-                        .build());
+        var error = SessionExpired.newBuilder().setMinSessionStartMs(minSessionStartMillis);
+        return new RegionException(RegionError.newBuilder().setSessionExpired(error).build());
     }
 
     /**
@@ -150,12 +131,10 @@ public final class RegionErrors {
      * @param reason a human-readable explanation
      */
     public static RegionException storeNotWritable(String reason) {
-        return new RegionException(
-                RegionError.newBuilder()
-                        .setStoreNotWritable(
-                                StoreNotWritable.newBuilder()
-                                        .setReason(RejectionReason.NOT_WRITABLE.message(reason)))
-                        .build());
+        var error =
+                StoreNotWritable.newBuilder()
+                        .setReason(RejectionReason.NOT_WRITABLE.message(reason));
+        return new RegionException(RegionError.newBuilder().setStoreNotWritable(error).build());
     }
 
     /** This replica does not have a read snapshot. */

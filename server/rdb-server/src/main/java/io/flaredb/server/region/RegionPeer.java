@@ -7,6 +7,7 @@ import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.SessionCache;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupState;
@@ -313,7 +314,7 @@ public final class RegionPeer {
         CompletableFuture<?> gate = proposer.barrier().readGate();
         return gate == null
                 ? joinReadIndex(consistency)
-                : gate.thenCompose(unused -> joinReadIndex(consistency));
+                : Futures.after(gate, () -> joinReadIndex(consistency));
     }
 
     private CompletableFuture<Long> joinReadIndex(Consistency consistency) {
@@ -333,9 +334,8 @@ public final class RegionPeer {
         if (running == null || state.role() != GroupState.Role.LEADER) {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
         }
-        return running.readIndex(consistency)
-                .exceptionallyCompose(
-                        failure -> CompletableFuture.failedFuture(RegionErrors.of(this, failure)));
+        return Futures.mapFailure(
+                running.readIndex(consistency), failure -> RegionErrors.of(this, failure));
     }
 
     /** Returns the IDs of the peers that do not respond to this leader. Empty on a follower. */

@@ -37,10 +37,7 @@ public final class RegionProposer {
     }
 
     CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return pendingProposals.add(
-                () -> barrier.submit(entry, () -> append(region.state(), entry)),
-                () -> {},
-                applied -> applied);
+        return pendingProposals.add(() -> barrier.submit(entry, () -> append(region.state(), entry)), () -> {}, applied -> applied);
     }
 
     /**
@@ -83,13 +80,10 @@ public final class RegionProposer {
     }
 
     static boolean isPrepare(RaftCommand entry) {
-        return entry instanceof RaftCommand.Write(Command.Prepare unused)
-                || entry
-                        instanceof
-                        RaftCommand.IdempotentWrite(
-                                var unused2,
-                                var unused3,
-                                Command.Prepare unused4);
+        return (entry instanceof RaftCommand.Write write
+                        && write.command() instanceof Command.Prepare)
+                || (entry instanceof RaftCommand.IdempotentWrite once
+                        && once.command() instanceof Command.Prepare);
     }
 
     /**

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -102,8 +103,8 @@ public final class ReplicaLifecycle implements AutoCloseable {
         protected void begin() {
             enter(
                     State.QUEUED,
-                    lastChange.handle((unused, unused2) -> true),
-                    unused -> destroy(checks.get()));
+                    Futures.settled(lastChange),
+                    () -> destroy(checks.get()));
         }
 
         private void destroy(Plan plan) {
@@ -124,7 +125,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             enter(
                     State.DESTROYING,
                     CompletableFuture.runAsync(() -> regions.destroy(peer), disk),
-                    unused -> store(plan));
+                    () -> store(plan));
         }
 
         private void store(Plan plan) {
@@ -142,7 +143,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             enter(
                     State.STARTING,
                     CompletableFuture.runAsync(() -> regions.start(peer), disk),
-                    unused -> finish(true));
+                    () -> finish(true));
         }
     }
 

@@ -105,7 +105,7 @@ public final class WriteBarrier {
     public CompletableFuture<?> whenOpen() {
         return holds.isEmpty()
                 ? CompletableFuture.completedFuture(true)
-                : nextEnd(unused -> true).thenCompose(unused -> whenOpen());
+                : Futures.after(nextEnd(unused -> true), this::whenOpen);
     }
 
     /** Starts a proposal now, or when the holds have ended. */
@@ -120,19 +120,16 @@ public final class WriteBarrier {
         Predicate<Hold> delays =
                 hold ->
                         hold.pausesWrites
-                                || entry
-                                        instanceof
-                                        RaftCommand.InEpoch(
-                                                var unused,
-                                                RaftCommand.RangeChange unused2);
+                                || (entry instanceof RaftCommand.InEpoch wrapped
+                                        && wrapped.command() instanceof RaftCommand.RangeChange);
         writesInFlight.incrementAndGet(); // before reading holds; a pause uses the opposite order
         if (holds.isEmpty() || holds.stream().noneMatch(delays)) {
             CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
-            outcome.whenComplete((unused2, unused3) -> leave());
+            Futures.always(outcome, this::leave);
             return outcome;
         }
         leave();
-        return nextEnd(delays).thenCompose(unused -> submit(entry, proposal));
+        return Futures.after(nextEnd(delays), () -> submit(entry, proposal));
     }
 
     private void leave() {
@@ -166,7 +163,7 @@ public final class WriteBarrier {
         }
         leavePrepare();
         return holds.stream().allMatch(hold -> hold.cut != null)
-                ? nextEnd(hold -> hold.cut != null).thenCompose(unused -> submitPrepare(proposal))
+                ? Futures.after(nextEnd(hold -> hold.cut != null), () -> submitPrepare(proposal))
                 : CompletableFuture.failedFuture(
                         RegionErrors.serverIsBusy(RejectionReason.READ_SNAPSHOT));
     }

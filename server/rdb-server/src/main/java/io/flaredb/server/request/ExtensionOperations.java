@@ -25,7 +25,6 @@ import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
-import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -79,12 +78,7 @@ final class ExtensionOperations {
                                 caller.userName(),
                                 isAdmin,
                                 key -> privileges.allows(KeyAccess.READ, key),
-                                reason ->
-                                        authorizer.deny(
-                                                logName,
-                                                caller,
-                                                Status.PERMISSION_DENIED.withDescription(
-                                                        caller + " " + reason))));
+                                reason -> authorizer.forbid(logName, caller, reason)));
         if (operation.permissions().needsAdmin() && !isAdmin) {
             authorizer.requireClusterAdmin(logName, caller);
         }
@@ -93,18 +87,15 @@ final class ExtensionOperations {
                         namespace.prefix(),
                         Lists.transform(
                                 operation.permissions().keys(), ExtensionOperations::accessOf));
-        return switch (operation) {
-            case ExtensionOperation.Query query when method.kind() == KvMethod.Kind.READ ->
-                    read(scope, MemoryBudget.sizeOf(request), query);
-            case ExtensionOperation.Update update when method == methodOf(update.command()) ->
-                    write(scope, request.getRequestId(), update, caller);
-            case ExtensionOperation.Query unused ->
-                    throw new IllegalArgumentException(
-                            "the payload is not a request for " + method.name());
-            case ExtensionOperation.Update unused ->
-                    throw new IllegalArgumentException(
-                            "the payload is not a request for " + method.name());
-        };
+        if (operation instanceof ExtensionOperation.Query query
+                && method.kind() == KvMethod.Kind.READ) {
+            return read(scope, MemoryBudget.sizeOf(request), query);
+        }
+        if (operation instanceof ExtensionOperation.Update update
+                && method == methodOf(update.command())) {
+            return write(scope, request.getRequestId(), update, caller);
+        }
+        throw new IllegalArgumentException("the payload is not a request for " + method.name());
     }
 
     private static KeyScope.Anchored.Access accessOf(ExtensionOperation.KeyPermission permission) {

@@ -5,6 +5,8 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.region.RegionRouter;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -14,46 +16,53 @@ import org.jspecify.annotations.Nullable;
  */
 record InFlightRequest<R>(
         KvMethod<?, R> method,
-        String logName,
         RequestContext context,
         Responder<R> responder,
-        RequestMetrics metrics,
-        long startNanos,
-        SlowRequestLog slowLog,
-        long slowLogStartNanos,
-        long regionId,
-        Runnable countSuccess,
+        Measurement measurement,
         UnaryOperator<RegionError> addRoutes) {
 
+    /** What the metrics and the log of slow requests need from the start of a request. */
+    record Measurement(
+            String logName,
+            long regionId,
+            RequestMetrics metrics,
+            long startNanos,
+            SlowRequestLog slowLog,
+            long slowLogStartNanos,
+            Runnable countSuccess) {}
+
     InFlightRequest<R> withContext(RequestContext value) {
-        return new InFlightRequest<>(
-                method,
-                logName,
-                value,
-                responder,
-                metrics,
-                startNanos,
-                slowLog,
-                slowLogStartNanos,
-                regionId,
-                countSuccess,
-                addRoutes);
+        return new InFlightRequest<>(method, value, responder, measurement, addRoutes);
     }
 
     /** Returns a request whose region errors name the current regions around a key. */
     InFlightRequest<R> routedBy(RegionRouter router, Bytes key) {
         return new InFlightRequest<>(
                 method,
-                logName,
                 context,
                 responder,
-                metrics,
-                startNanos,
-                slowLog,
-                slowLogStartNanos,
-                regionId,
-                countSuccess,
+                measurement,
                 error -> router.withCurrentRegions(error, key));
+    }
+
+    String user() {
+        return context.caller().userName();
+    }
+
+    /** Completes the request like a future. */
+    void completeWith(CompletableFuture<R> response) {
+        continueAfter(response, this::succeed);
+    }
+
+    /** Runs the next step with the result of a future, or fails the request with its failure. */
+    <T extends @Nullable Object> void continueAfter(CompletableFuture<T> step, Consumer<T> next) {
+        step.whenComplete((result, failure) -> {
+            if (failure == null) {
+                next.accept(result);
+            } else {
+                fail(failure);
+            }
+        });
     }
 
     /** Returns the time for which the caller waits, or null if it has set no limit. */
@@ -63,8 +72,8 @@ record InFlightRequest<R>(
     }
 
     void succeed(R response) {
-        metrics.recordSuccess(method, startNanos);
-        countSuccess.run();
+        measurement.metrics.recordSuccess(method, measurement.startNanos);
+        measurement.countSuccess.run();
         logIfSlow(null);
         responder.respond(response);
     }
@@ -76,18 +85,23 @@ record InFlightRequest<R>(
             fail(RequestFailure.of(exception));
             return;
         }
-        metrics.recordError(method, error, startNanos);
+        measurement.metrics.recordError(method, error, measurement.startNanos);
         logIfSlow(error.getKindCase());
         responder.respond(method.errorResponse(addRoutes.apply(error)));
     }
 
     void fail(RequestFailure failure) {
-        metrics.recordError(method, failure.code(), startNanos);
+        measurement.metrics.recordError(method, failure.code(), measurement.startNanos);
         logIfSlow(failure.code());
         responder.fail(failure);
     }
 
     private void logIfSlow(@Nullable Enum<?> error) {
-        slowLog.finish(slowLogStartNanos, logName, regionId, context, error);
+        measurement.slowLog.finish(
+                measurement.slowLogStartNanos,
+                measurement.logName,
+                measurement.regionId,
+                context,
+                error);
     }
 }

@@ -36,9 +36,9 @@ sealed interface KeyScope {
         return switch (this) {
             case Keys(var keys) -> keys.isEmpty() ? Bytes.EMPTY : keys.getFirst();
             case WholeRange(var range) -> range.startInclusive();
-            case ScanRange(var range, var unused) -> range.startInclusive();
+            case ScanRange scan -> scan.range().startInclusive();
             case Routing(var bounds) -> bounds.firstKey();
-            case Anchored(var anchor, var unused) -> anchor;
+            case Anchored anchored -> anchored.anchor();
         };
     }
 
@@ -47,9 +47,9 @@ sealed interface KeyScope {
         return switch (this) {
             case Keys(var keys) -> keys.stream().allMatch(region::contains);
             case WholeRange(var range) -> range.intersect(region).equals(range);
-            case ScanRange(var range, var unused) -> range.intersect(region).equals(range);
+            case ScanRange scan -> scan.range().intersect(region).equals(scan.range());
             case Routing(var bounds) -> bounds.isWithin(region);
-            case Anchored(var anchor, var unused) -> region.contains(anchor);
+            case Anchored anchored -> region.contains(anchored.anchor());
         };
     }
 

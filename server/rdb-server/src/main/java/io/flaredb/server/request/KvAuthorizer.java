@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
@@ -21,19 +22,14 @@ import org.jspecify.annotations.Nullable;
  * Checks every key and range of a key-value request against the current access policy, and records
  * denials in the audit log. Never blocks. Thread-safe.
  */
-public final class KvAuthorizer {
-    private final AccessControl access;
-
-    public KvAuthorizer(AccessControl access) {
-        this.access = access;
-    }
+public record KvAuthorizer(AccessControl access) {
 
     /**
      * Returns the identity of the user whom a forwarding node names.
      *
      * @throws RequestDeniedException if the sender is not a node
      */
-    CallerIdentity onBehalfOf(String method, CallerIdentity sender, RegionContext target) {
+    public CallerIdentity onBehalfOf(String method, CallerIdentity sender, RegionContext target) {
         try {
             return access.onBehalfOf(sender, target.getOnBehalfOf(), target.getOnBehalfOfTokenId());
         } catch (StatusException e) {
@@ -53,11 +49,7 @@ public final class KvAuthorizer {
             return operation;
         }
         if (caller.isNamespaceOwner() && !isOwnedBy(caller, operation.scope())) {
-            throw deny(
-                    method,
-                    caller,
-                    Status.PERMISSION_DENIED.withDescription(
-                            caller + " may access only its own key space"));
+            throw forbid(method, caller, "may access only its own key space");
         }
         Privileges privileges = privilegesOf(method, caller);
         require(method, caller, privileges, operation.permission(), operation.scope());
@@ -77,13 +69,17 @@ public final class KvAuthorizer {
 
     /** Throws {@link RequestDeniedException} unless the caller may read and write the key. */
     public void requireReadWrite(String method, CallerIdentity caller, Bytes key) {
+        require(method, caller, KeyAccess.READ_WRITE, KeyScope.of(key));
+    }
+
+    /** Checks that a caller may read all keys of a range. */
+    public void requireRead(String method, CallerIdentity caller, KeyRange range) {
+        require(method, caller, KeyAccess.READ, new KeyScope.WholeRange(range));
+    }
+
+    private void require(String method, CallerIdentity caller, KeyAccess needed, KeyScope scope) {
         if (access.isEnabled()) {
-            require(
-                    method,
-                    caller,
-                    privilegesOf(method, caller),
-                    KeyAccess.READ_WRITE,
-                    KeyScope.of(key));
+            require(method, caller, privilegesOf(method, caller), needed, scope);
         }
     }
 
@@ -113,23 +109,17 @@ public final class KvAuthorizer {
     /** Throws {@link RequestDeniedException} unless the caller is a node that acts for itself. */
     void requireNode(String method, CallerIdentity caller) {
         if (access.isEnabled() && caller.kind() != CallerIdentity.Kind.NODE) {
-            throw deny(
-                    method,
-                    caller,
-                    Status.PERMISSION_DENIED.withDescription(
-                            "%s is not a node; only nodes may call %s".formatted(caller, method)));
+            throw forbid(method, caller, "is not a node; only nodes may call " + method);
         }
     }
 
     /** Records that a caller has accessed the lease of another user, and returns the denial. */
     RequestDeniedException denyLease(String method, CallerIdentity caller, Bytes leaseId) {
-        return deny(
+        return forbid(
                 method,
                 caller,
-                Status.PERMISSION_DENIED.withDescription(
-                        "%s does not own the lease %s; only its owner or a cluster administrator may renew, revoke or read it"
-                                .formatted(
-                                        caller, HexFormat.of().formatHex(leaseId.unsafeArray()))));
+                "does not own the lease %s; only its owner or a cluster administrator may renew, revoke or read it"
+                        .formatted(HexFormat.of().formatHex(leaseId.unsafeArray())));
     }
 
     /**
@@ -139,12 +129,11 @@ public final class KvAuthorizer {
      */
     void requireClusterAdmin(String method, CallerIdentity caller) {
         if (!privilegesOf(method, caller).isClusterAdmin()) {
-            throw deny(
+            throw forbid(
                     method,
                     caller,
-                    Status.PERMISSION_DENIED.withDescription(
-                            "%s is not a cluster administrator; %s needs the admin permission on all keys"
-                                    .formatted(caller, method)));
+                    "is not a cluster administrator; %s needs the admin permission on all keys"
+                            .formatted(method));
         }
     }
 
@@ -189,9 +178,10 @@ public final class KvAuthorizer {
             Privileges privileges,
             KeyAccess needed,
             KeyScope scope) {
-        if (scope instanceof KeyScope.Anchored(var unused, var accesses)) {
-            accesses.forEach(
-                    each -> require(method, caller, privileges, each.permission(), each.keys()));
+        if (scope instanceof KeyScope.Anchored anchored) {
+            anchored.accesses()
+                    .forEach(each ->
+                            require(method, caller, privileges, each.permission(), each.keys()));
         }
         String denied = findDenied(privileges, needed, scope);
         if (denied == null) {
@@ -203,12 +193,11 @@ public final class KvAuthorizer {
                     case WRITE -> "the write permission";
                     case READ_WRITE -> "the read and write permissions";
                 };
-        throw deny(
+        throw forbid(
                 method,
                 caller,
-                Status.PERMISSION_DENIED.withDescription(
-                        "%s needs %s for %s; ask an administrator for a role with that access"
-                                .formatted(caller, permission, denied)));
+                "needs %s for %s; ask an administrator for a role with that access"
+                        .formatted(permission, denied));
     }
 
     /** Describes the first key or range that is denied, or returns null if there is none. */
@@ -245,5 +234,12 @@ public final class KvAuthorizer {
     RequestDeniedException deny(String method, CallerIdentity caller, Status status) {
         access.audit().denied(caller, method, status);
         return new RequestDeniedException(status);
+    }
+
+    /** Audits a denied permission. The reason continues a sentence whose subject is the caller. */
+    @CanIgnoreReturnValue
+    RequestDeniedException forbid(String method, CallerIdentity caller, String reason) {
+        return deny(
+                method, caller, Status.PERMISSION_DENIED.withDescription(caller + " " + reason));
     }
 }

@@ -3,6 +3,7 @@ package io.flaredb.server.request;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -63,9 +64,7 @@ public final class KvHandler {
 
     private final KvOperations operations;
     private final ReadHandler reads;
-    private final ReadHandler quorumReads;
     private final WriteHandler writes;
-    private final SessionOwners owners = new SessionOwners();
     private final ReservingReadHandler reservingReads;
     private final KvAuthorizer authorizer;
     private final SlowRequestLog slowLog;
@@ -100,13 +99,7 @@ public final class KvHandler {
         this.reads =
                 new ReadHandler(
                         router, readPool, readConsistency, transactions.lockWaits(), onCorruption);
-        this.quorumReads =
-                new ReadHandler(
-                        router,
-                        readPool,
-                        Consistency.READ_INDEX,
-                        transactions.lockWaits(),
-                        onCorruption);
+
         this.reservingReads =
                 new ReservingReadHandler(router, writeAdmission, reads, transactions.lockWaits());
         this.writes =
@@ -116,6 +109,7 @@ public final class KvHandler {
                         leases,
                         transactions.lockWaits(),
                         readConsistency,
+                        new SessionOwners(),
                         environment.clock());
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
@@ -207,20 +201,21 @@ public final class KvHandler {
             Responder<R> responder) {
         RequestMetrics metrics = regionId == 0 ? forwardingMetrics : localMetrics;
         RegionPeer region = regionId == 0 ? null : router.find(regionId);
-        return new InFlightRequest<>(
-                method,
-                logName,
-                context,
-                responder,
-                metrics,
-                metrics.startNanos(),
-                slowLog,
-                slowLog.start(context.caller()),
-                regionId,
+        Runnable countSuccess =
                 region == null
                         ? TrafficMeter.NOT_COUNTED
-                        : traffic.start(method, region.requestCounts()),
-                UnaryOperator.identity());
+                        : traffic.start(method, region.requestCounts());
+        var measurement =
+                new InFlightRequest.Measurement(
+                        logName,
+                        regionId,
+                        metrics,
+                        metrics.startNanos(),
+                        slowLog,
+                        slowLog.start(context.caller()),
+                        countSuccess);
+        return new InFlightRequest<>(
+                method, context, responder, measurement, UnaryOperator.identity());
     }
 
     private <R> void executeInRegion(
@@ -237,18 +232,13 @@ public final class KvHandler {
                             read,
                             authorizer.mayWrite(inFlight.context().caller(), read.scope()),
                             inFlight);
-            case KvOperation.Read<R> read ->
-                    readsFor(inFlight.method()).read(target, read, inFlight);
-            case KvOperation.Write<R> write ->
-                    writes.write(target, write, owners.of(inFlight.context().caller()), inFlight);
-            case KvOperation.Transact<R> transact ->
-                    writes.transact(
-                            target, transact, owners.of(inFlight.context().caller()), inFlight);
-            case KvOperation.Delegated<R> delegated -> delegated.start(inFlight);
+            case KvOperation.Read<R> read -> reads.read(target, read, inFlight);
+            case KvOperation.Write<R> write -> writes.write(target, write, inFlight);
+            case KvOperation.Transact<R> transact -> writes.transact(target, transact, inFlight);
+            case KvOperation.Delegated<R> delegated ->
+                    inFlight.completeWith(Futures.started(delegated.run()));
             case KvOperation.Release<R> release -> writes.release(target, release, inFlight);
-            case KvOperation.Resolve<R> resolve ->
-                    writes.resolve(
-                            target, resolve, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Resolve<R> resolve -> writes.resolve(target, resolve, inFlight);
         }
     }
 
@@ -265,40 +255,16 @@ public final class KvHandler {
     public <Q, R> CompletableFuture<R> executeAsNode(
             KvMethod<Q, R> method, Q request, Executor writeExecutor) {
         CompletableFuture<R> outcome = new CompletableFuture<>();
-        execute(
-                method,
-                request,
-                new NodeContext(CallerIdentity.NODE, writeExecutor),
-                new Responder<>() {
-                    @Override
-                    public void respond(R response) {
-                        RegionError error = method.regionError(response);
-                        if (error == null) {
-                            outcome.complete(response);
-                        } else {
-                            outcome.completeExceptionally(new RegionException(error));
-                        }
-                    }
-
-                    @Override
-                    public void fail(RequestFailure failure) {
-                        outcome.completeExceptionally(
-                                new IllegalStateException(failure.message(), failure.cause()));
-                    }
-                });
+        Consumer<R> onResponse = response -> { RegionError error = method.regionError(response);
+Futures.complete(outcome, response, error == null ? null : new RegionException(error)); };
+Consumer<RequestFailure> onFailure = failure -> outcome.completeExceptionally(new IllegalStateException(failure.message(), failure.cause()));
+var context = new NodeContext(CallerIdentity.NODE, writeExecutor);
+execute(method, request, context, Responder.of(onResponse, onFailure));
         return outcome;
     }
 
     private record NodeContext(CallerIdentity caller, Executor writeExecutor)
             implements RequestContext {}
-
-    /**
-     * Stores delete the keys of a lease that {@code LeaseGet} does not find, and abort a
-     * transaction that {@code TxnStatus} does not find, so these reads must not depend on clocks.
-     */
-    private ReadHandler readsFor(KvMethod<?, ?> method) {
-        return method == KvMethod.LEASE_GET || method == KvMethod.TXN_STATUS ? quorumReads : reads;
-    }
 
     private <Q, R> void forward(
             KvMethod<Q, R> method,
@@ -308,20 +274,14 @@ public final class KvHandler {
         RequestForwarder current = forwarder;
         if (current == null) {
             inFlight.fail(
-                    new RequestFailure(
-                            RequestFailure.Code.UNAVAILABLE,
-                            "the request had no effect: the store has not joined a bootstrapped cluster yet",
-                            null));
+                    RequestFailure.unavailable(
+                            "the store has not joined a bootstrapped cluster yet"));
             return;
         }
         if (AdmissionControl.isQueueBlocked()
                 && !method.context(request).getStaleRead()
                 && router.hasLostQuorum(operation.scope().firstKey())) {
-            inFlight.fail(
-                    new RequestFailure(
-                            RequestFailure.Code.UNAVAILABLE,
-                            "the request had no effect: its region has no leader",
-                            null));
+            inFlight.fail(RequestFailure.unavailable("its region has no leader"));
             return;
         }
         AtomicBoolean ended = new AtomicBoolean();
@@ -332,19 +292,7 @@ public final class KvHandler {
                 request,
                 attempts,
                 localAttempt(method.context(request), operation, inFlight.withContext(attempts)),
-                new Responder<>() {
-                    @Override
-                    public void respond(R response) {
-                        ended.set(true);
-                        inFlight.succeed(response);
-                    }
-
-                    @Override
-                    public void fail(RequestFailure failure) {
-                        ended.set(true);
-                        inFlight.fail(failure);
-                    }
-                });
+                Responder.of(response -> { ended.set(true); inFlight.succeed(response); }, failure -> { ended.set(true); inFlight.fail(failure); }));
     }
 
     /** Returns null unless this store leads a region that can serve the whole operation. */
@@ -376,47 +324,25 @@ public final class KvHandler {
 
             @Override
             public CompletableFuture<R> start(@Nullable RequestId assignedId) {
-                var responder =
-                        new LocalResponder<R>(request.method().kind(), new CompletableFuture<>());
+                CompletableFuture<R> outcome = new CompletableFuture<>();
+Consumer<RequestFailure> onFailure = failure -> outcome.completeExceptionally(localError(request.method(), failure));
+Responder<R> responder = Responder.of(outcome::complete, onFailure);
                 executeInRegion(
                         target,
                         assignedId == null ? operation : operation.withId(assignedId),
                         track(
                                 request.method(),
-                                request.logName(),
+                                request.measurement().logName(),
                                 regionId(),
                                 request.context(),
                                 responder));
-                return responder.outcome();
+                return outcome;
             }
         };
     }
 
     /** Reports an outcome as {@link ClusterClient.LocalAttempt#start} specifies. */
-    private record LocalResponder<R>(KvMethod.Kind kind, CompletableFuture<R> outcome)
-            implements Responder<R> {
-        @Override
-        public void respond(R response) {
-            outcome.complete(response);
-        }
-
-        @Override
-        public void fail(RequestFailure failure) {
-            boolean isFinal =
-                    switch (failure.code()) {
-                        case INVALID_ARGUMENT,
-                                UNAUTHENTICATED,
-                                PERMISSION_DENIED,
-                                FAILED_PRECONDITION ->
-                                true;
-                        case DATA_LOSS -> kind == KvMethod.Kind.READ;
-                        default -> false;
-                    };
-            outcome.completeExceptionally(
-                    isFinal
-                            ? Objects.requireNonNull(failure.cause())
-                            : new OutcomeUnknownException(
-                                    failure.message(), failure.cause(), null));
-        }
-    }
+private static Throwable localError(KvMethod<?, ?> method, RequestFailure failure) {
+boolean isFinal = switch (failure.code()) { case INVALID_ARGUMENT, UNAUTHENTICATED, PERMISSION_DENIED, FAILED_PRECONDITION -> true; case DATA_LOSS -> method.kind() == KvMethod.Kind.READ; default -> false; };
+return isFinal ? Objects.requireNonNull(failure.cause()) : new OutcomeUnknownException(failure.message(), failure.cause(), null); }
 }

@@ -5,7 +5,6 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.Footprint;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
@@ -124,17 +123,16 @@ sealed interface KvOperation<R> {
             ResponseFactory<R> response,
             Scheduling scheduling)
             implements KvOperation<R> {
-        Write(
-                KeyAccess permission,
-                KeyScope scope,
-                Command command,
-                RequestId id,
-                ResponseFactory<R> response) {
-            this(permission, scope, command, id, response, Scheduling.IMMEDIATE);
-        }
 
         Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
-            this(permission, KeyScope.of(command), command, id, response);
+            this(permission, KeyScope.of(command), command, id, response, Scheduling.IMMEDIATE);
+        }
+
+        /** Returns a write that needs only the write permission, because it reveals no value. */
+        static <R> Write<R> blind(
+                Command command, RequestId id, Function<CommandResult, R> response) {
+            return new Write<>(
+                    KeyAccess.WRITE, command, id, (result, context) -> response.apply(result));
         }
     }
 
@@ -182,17 +180,6 @@ sealed interface KvOperation<R> {
         @Override
         public KeyScope scope() {
             return new KeyScope.Keys(List.of());
-        }
-
-        void start(InFlightRequest<R> request) {
-            Futures.started(run)
-                    .whenComplete((response, failure) -> {
-                        if (failure == null) {
-                            request.succeed(response);
-                        } else {
-                            request.fail(failure);
-                        }
-                    });
         }
     }
 

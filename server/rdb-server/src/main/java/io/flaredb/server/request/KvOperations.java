@@ -44,6 +44,7 @@ import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.readsnapshot.ReadSource;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -126,7 +127,7 @@ final class KvOperations {
         register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
     }
 
-    private <Q, R> void register(KvMethod<Q, R> method, Function<Q, KvOperation<R>> entry) {
+    <Q, R> void register(KvMethod<Q, R> method, Function<Q, KvOperation<R>> entry) {
         entries.put(method, (Q request, CallerIdentity unused) -> entry.apply(request));
     }
 
@@ -153,12 +154,10 @@ final class KvOperations {
 
     private static KvOperation<RawPutResponse> rawPut(RawPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
                 request.getRequestId(),
-                (result, unused) ->
-                        ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
+                result -> ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
     }
 
     private KvOperation<RawGetResponse> rawGet(RawGetRequest request) {
@@ -172,18 +171,15 @@ final class KvOperations {
                     return value == null ? null : ResponseMapper.rawGet(value);
                 },
                 source.bind(
-                        request.getContext(),
-                        (data, unused, unused2) -> ResponseMapper.rawGet(data.get(key))));
+                        request.getContext(), view -> ResponseMapper.rawGet(view.data().get(key))));
     }
 
     private static KvOperation<RawDeleteResponse> rawDelete(RawDeleteRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 new Command.RawDelete(key),
                 request.getRequestId(),
-                (result, unused) ->
-                        ResponseMapper.written(result, RawDeleteResponse.getDefaultInstance()));
+                result -> ResponseMapper.written(result, RawDeleteResponse.getDefaultInstance()));
     }
 
     private KvOperation<RawScanResponse> rawScan(RawScanRequest request) {
@@ -191,22 +187,21 @@ final class KvOperations {
         int limit = KvRequestValidator.scanLimit(request.getLimit());
         boolean reverse = request.getReverse();
         boolean keysOnly = request.getKeysOnly();
-        return new Read<>(
-                        new KeyScope.ScanRange(range, reverse),
-                        request.getSerializedSize(),
-                        null,
-                        source.bind(
-                                request.getContext(),
-                                (data, bounds, unused) ->
-                                        ResponseMapper.rawScan(
-                                                data.scan(
-                                                        new RangeScan(
-                                                                range.intersect(bounds),
-                                                                limit,
-                                                                maxResponseBytes,
-                                                                reverse,
-                                                                keysOnly)))))
-                .scanning(limit);
+        Function<RegionPeer, RawScanResponse> read =
+                source.bind(
+                        request.getContext(),
+                        view -> {
+                            var scan =
+                                    new RangeScan(
+                                            view.clip(range),
+                                            limit,
+                                            maxResponseBytes,
+                                            reverse,
+                                            keysOnly);
+                            return ResponseMapper.rawScan(view.data().scan(scan));
+                        });
+        var scope = new KeyScope.ScanRange(range, reverse);
+        return new Read<>(scope, request.getSerializedSize(), null, read).scanning(limit);
     }
 
     private KvOperation<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest request) {
@@ -217,18 +212,17 @@ final class KvOperations {
                 null,
                 source.bind(
                         request.getContext(),
-                        (data, unused, unused2) ->
-                                ResponseMapper.rawBatchGet(data.getAll(keys, maxResponseBytes))));
+                        view ->
+                                ResponseMapper.rawBatchGet(
+                                        view.data().getAll(keys, maxResponseBytes))));
     }
 
     private static KvOperation<RawBatchPutResponse> rawBatchPut(RawBatchPutRequest request) {
         List<RawEntry> entries = KvRequestValidator.entries(request.getEntriesList());
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 new Command.RawPutAll(entries),
                 request.getRequestId(),
-                (result, unused) ->
-                        ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
+                result -> ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
     }
 
     private KvOperation<CompareAndSwapResponse> compareAndSwap(CompareAndSwapRequest request) {
@@ -272,21 +266,18 @@ final class KvOperations {
 
     private KvOperation<CasPutResponse> casPut(CasPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 new Command.CasPut(
                         key,
                         KvRequestValidator.value(request.getValue()),
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
-                (result, unused) -> ResponseMapper.casPut(result));
+                ResponseMapper::casPut);
     }
 
     private KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
-        return new Write<>(
-                KeyAccess.READ_WRITE,
-                new Command.CasIncrement(
+        return new Write<>(KeyAccess.READ_WRITE, new Command.CasIncrement(
                         key,
                         request.getDelta(),
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
@@ -299,13 +290,12 @@ final class KvOperations {
             throw new IllegalArgumentException(
                     "the new expiry leaves an existing key unchanged; it must be a TTL, a lease or none");
         }
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 new Command.CasExpire(
                         KvRequestValidator.key(request.getKey()),
                         KvRequestValidator.expiry(true, request.getExpiry())),
                 request.getRequestId(),
-                (result, unused) -> ResponseMapper.compareAndSwap(result, false, false));
+                result -> ResponseMapper.compareAndSwap(result, false, false));
     }
 
     private Read<CasGetResponse> casRead(
@@ -323,8 +313,10 @@ final class KvOperations {
                 },
                 source.bind(
                         request.getContext(),
-                        (data, unused, time) ->
-                                filter.apply(ResponseMapper.casGet(data.getVersioned(key), time))),
+                        view ->
+                                filter.apply(
+                                        ResponseMapper.casGet(
+                                                view.data().getVersioned(key), view.timeMillis()))),
                 Footprint.reading(List.of(key)));
     }
 
@@ -341,23 +333,22 @@ final class KvOperations {
         int limit = KvRequestValidator.scanLimit(request.getLimit());
         boolean reverse = request.getReverse();
         boolean keysOnly = request.getKeysOnly();
-        return new Read<>(
-                        new KeyScope.ScanRange(range, reverse),
-                        request.getSerializedSize(),
-                        null,
-                        source.bind(
-                                request.getContext(),
-                                (data, bounds, time) ->
-                                        ResponseMapper.casScan(
-                                                data.scanVersioned(
-                                                        new RangeScan(
-                                                                range.intersect(bounds),
-                                                                limit,
-                                                                maxResponseBytes,
-                                                                reverse,
-                                                                keysOnly)),
-                                                time)),
-                        Footprint.reading(range))
+        Function<RegionPeer, CasScanResponse> read =
+                source.bind(
+                        request.getContext(),
+                        view -> {
+                            var scan =
+                                    new RangeScan(
+                                            view.clip(range),
+                                            limit,
+                                            maxResponseBytes,
+                                            reverse,
+                                            keysOnly);
+                            return ResponseMapper.casScan(
+                                    view.data().scanVersioned(scan), view.timeMillis());
+                        });
+        var scope = new KeyScope.ScanRange(range, reverse);
+        return new Read<>(scope, request.getSerializedSize(), null, read, Footprint.reading(range))
                 .scanning(limit);
     }
 
@@ -369,21 +360,20 @@ final class KvOperations {
                 null,
                 source.bind(
                         request.getContext(),
-                        (data, unused, time) ->
+                        view ->
                                 ResponseMapper.casBatchGet(
-                                        data.getAllVersioned(keys, maxResponseBytes), time)),
+                                        view.data().getAllVersioned(keys, maxResponseBytes),
+                                        view.timeMillis())),
                 Footprint.reading(keys));
     }
 
     private static KvOperation<DeleteRangeResponse> deleteRange(
             DeleteRangeRequest request, Function<KeyRange, Command> command) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
-        return new Write<>(
-                KeyAccess.WRITE,
+        return Write.blind(
                 command.apply(range),
                 request.getRequestId(),
-                (result, unused) ->
-                        ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
+                result -> ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
     }
 
     private KvOperation<CountResponse> count(
@@ -397,9 +387,9 @@ final class KvOperations {
                         null,
                         source.bind(
                                 request.getContext(),
-                                (data, bounds, unused) ->
+                                view ->
                                         ResponseMapper.count(
-                                                counter.apply(data, range.intersect(bounds)))),
+                                                counter.apply(view.data(), view.clip(range)))),
                         footprint.apply(range))
                 .scanning(COUNT_PAGE_KEYS);
     }

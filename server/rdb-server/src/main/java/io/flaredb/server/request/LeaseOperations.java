@@ -28,7 +28,6 @@ import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
@@ -43,7 +42,7 @@ import org.jspecify.annotations.Nullable;
  * The entries of the lease RPCs in the table of {@link KvOperations}. A lease is protected by its
  * owner instead of by key permissions. Thread-safe.
  */
-final class LeaseOperations {
+record LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonitor monitor) {
     static final int MAX_LEASES_PER_REGION = 200_000;
 
     /** Applies to each region. */
@@ -55,16 +54,6 @@ final class LeaseOperations {
     /** The number of leases that one request of a listing examines. */
     private static final int LIST_PAGE_LEASES = 1_000;
 
-    private final StorageEngine engine;
-    private final KvAuthorizer authorizer;
-    private final LeaseMonitor monitor;
-
-    LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonitor monitor) {
-        this.engine = engine;
-        this.authorizer = authorizer;
-        this.monitor = monitor;
-    }
-
     void addTo(KvOperations table) {
         table.register(KvMethod.LEASE_GRANT, LeaseOperations::grant);
         table.register(KvMethod.LEASE_KEEP_ALIVE, this::keepAlive);
@@ -72,7 +61,7 @@ final class LeaseOperations {
         table.register(KvMethod.LEASE_GET, this::get);
         table.register(KvMethod.LEASE_LIST, this::list);
         table.register(KvMethod.LEASE_KEYS, this::keys);
-        table.register(KvMethod.LEASE_RELEASE, (request, unused) -> release(request));
+        table.register(KvMethod.LEASE_RELEASE, LeaseOperations::release);
     }
 
     private static KvOperation<LeaseGrantResponse> grant(
@@ -80,8 +69,7 @@ final class LeaseOperations {
         KvRequestValidator.rejectIfPresent(ExpiryLimits.leaseTtlProblem(request.getTtlMs()));
         Bytes prefix = idPrefix(request);
         String owner = caller.userName();
-        return new KvOperation.Write<>(
-                KeyAccess.WRITE,
+        return KvOperation.Write.blind(
                 new Command.GrantLease(
                         ByteBuffer.wrap(prefix.unsafeArray()).getLong(),
                         request.getTtlMs(),
@@ -89,7 +77,7 @@ final class LeaseOperations {
                         MAX_LEASES_PER_REGION,
                         owner),
                 request.getRequestId(),
-                (result, unused) -> ResponseMapper.leaseGrant(result));
+                ResponseMapper::leaseGrant);
     }
 
     private static Bytes idPrefix(LeaseGrantRequest request) {
@@ -110,12 +98,10 @@ final class LeaseOperations {
             LeaseKeepAliveRequest request, CallerIdentity caller) {
         KvMethod<?, ?> method = KvMethod.LEASE_KEEP_ALIVE;
         List<Bytes> leaseIds = leaseIds(request.getLeaseIdsList());
-        return new KvOperation.Write<>(
-                KeyAccess.WRITE,
+        return KvOperation.Write.blind(
                 new Command.RenewLeases(leaseIds, requester(method, caller)),
                 RequestId.getDefaultInstance(),
-                (result, unused) ->
-                        ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
+                result -> ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
     }
 
     private KvOperation<LeaseRevokeResponse> revoke(
@@ -123,11 +109,10 @@ final class LeaseOperations {
         KvMethod<?, ?> method = KvMethod.LEASE_REVOKE;
         String requester = requester(method, caller);
         Bytes leaseId = leaseId(request.getLeaseId());
-        return new KvOperation.Write<>(
-                KeyAccess.WRITE,
+        return KvOperation.Write.blind(
                 new Command.RevokeLease(leaseId, requester),
                 request.getRequestId(),
-                (result, unused) -> {
+                result -> {
                     LeaseRevokeResponse response =
                             ResponseMapper.leaseRevoke(permitted(method, caller, result));
                     if (requester == null && !response.hasLeaseEnded()) {

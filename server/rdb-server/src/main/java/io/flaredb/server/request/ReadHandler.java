@@ -4,6 +4,7 @@ import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
@@ -31,7 +32,12 @@ import org.jspecify.annotations.Nullable;
  * then runs in the cheapest place that its context allows: on the transport's event loop if the
  * value is in memory, on the calling thread, or on the read pool. Thread-safe.
  */
-final class ReadHandler {
+record ReadHandler(
+        RegionRouter router,
+        ReadPool pool,
+        Consistency consistency,
+        LockWaitQueue lockWaits,
+        Consumer<Throwable> onCorruption) {
     private static final RequestFailure CANCELLED =
             new RequestFailure(
                     RequestFailure.Code.CANCELLED, "the caller cancelled the read", null);
@@ -119,25 +125,6 @@ final class ReadHandler {
         }
     }
 
-    private final RegionRouter router;
-    private final ReadPool pool;
-    private final Consistency consistency;
-    private final LockWaitQueue lockWaits;
-    private final Consumer<Throwable> onCorruption;
-
-    ReadHandler(
-            RegionRouter router,
-            ReadPool pool,
-            Consistency consistency,
-            LockWaitQueue lockWaits,
-            Consumer<Throwable> onCorruption) {
-        this.router = router;
-        this.pool = pool;
-        this.lockWaits = lockWaits;
-        this.consistency = consistency;
-        this.onCorruption = onCorruption;
-    }
-
     <R> void read(RegionContext target, Read<R> read, InFlightRequest<R> request) {
         read(target, read, request, request.context().mayBlockCallingThread(), request::succeed);
     }
@@ -157,44 +144,45 @@ final class ReadHandler {
         CompletableFuture<?> readIndex;
         try {
             checked = begin(target, read, onResponse);
-            readIndex =
-                    allowsAnyReplica(target)
-                            ? NO_WAIT
-                            : awaitReadIndex(
-                                    checked.region(),
-                                    request.context().caller().userName(),
-                                    read.retainedBytes());
+            readIndex = allowsAnyReplica(target) ? NO_WAIT : awaitReadIndex(checked, request);
         } catch (RuntimeException e) {
             request.fail(e);
             return;
         }
         Function<RegionPeer, CompletableFuture<?>> delay = read.delay();
         if (delay != null) {
-            readIndex = readIndex.thenCompose(unused -> delay.apply(checked.region()));
+            readIndex = Futures.after(readIndex, () -> delay.apply(checked.region()));
         }
         if (readIndex.state() == Future.State.SUCCESS) {
             awaitIntents(checked, request, mayBlock);
             return;
         }
-        readIndex.whenComplete((unused, failure) -> {
-            if (failure == null) {
-                awaitIntents(checked, request, false); // this may be a Raft thread
-            } else {
-                request.fail(failure);
-            }
-        });
+        // This may continue on a Raft thread.
+        request.continueAfter(readIndex, index -> awaitIntents(checked, request, false));
     }
 
     /**
      * Counts a waiting read against the memory budget, because a replica may stall indefinitely.
      */
-    private CompletableFuture<?> awaitReadIndex(RegionPeer region, String user, int retainedBytes) {
-        CompletableFuture<?> readIndex = region.readIndex(consistency);
+    private CompletableFuture<?> awaitReadIndex(
+            CheckedRead<?> checked, InFlightRequest<?> request) {
+        CompletableFuture<?> readIndex =
+                checked.region().readIndex(consistencyOf(request.method()));
         if (readIndex.isDone()) {
             return readIndex;
         }
-        var reserved = pool.reserve(user, retainedBytes);
-        return readIndex.whenComplete((index, failure) -> reserved.close());
+        var reserved = pool.reserve(request.user(), checked.read().retainedBytes());
+        return Futures.always(readIndex, reserved::close);
+    }
+
+    /**
+     * Stores delete the keys of a lease that {@code LeaseGet} does not find, and abort a
+     * transaction that {@code TxnStatus} does not find, so these reads must not depend on clocks.
+     */
+    private Consistency consistencyOf(KvMethod<?, ?> method) {
+        return method == KvMethod.LEASE_GET || method == KvMethod.TXN_STATUS
+                ? Consistency.READ_INDEX
+                : consistency;
     }
 
     /** An intent may belong to a transaction that has already committed in another region. */
@@ -210,16 +198,12 @@ final class ReadHandler {
             dispatch(checked, request, mayBlock);
             return;
         }
-        lockWaits
-                .awaitIntents(
-                        checked.transactions(), checked.footprint(), checked.read().retainedBytes())
-                .whenComplete((unused, failure) -> {
-                    if (failure == null) {
-                        dispatch(checked, request, false);
-                    } else {
-                        request.fail(failure);
-                    }
-                });
+        var intents =
+                lockWaits.awaitIntents(
+                        checked.transactions(),
+                        checked.footprint(),
+                        checked.read().retainedBytes());
+        request.continueAfter(intents, finished -> dispatch(checked, request, false));
     }
 
     /** Repeats a read that has met an intent, with a guard and ahead of new transactions. */
@@ -309,19 +293,10 @@ final class ReadHandler {
     private <R> void retryAfterLargeWrite(CheckedRead<R> checked, InFlightRequest<R> request) {
         var waiter =
                 lockWaits.largeWriteWaiter(
-                        request.context().caller().userName(),
-                        checked.read().retainedBytes(),
-                        request.timeout());
-        checked.region()
-                .largeWrites()
-                .awaitEnd(waiter)
-                .whenComplete((ended, failure) -> {
-                    if (failure == null) {
-                        schedule(checked, request, false);
-                    } else {
-                        request.fail(failure);
-                    }
-                });
+                        request.user(), checked.read().retainedBytes(), request.timeout());
+        request.continueAfter(
+                checked.region().largeWrites().awaitEnd(waiter),
+                ended -> schedule(checked, request, false));
     }
 
     /** Completes the request, unless an intent blocks it or the pool postpones it. */

@@ -1,10 +1,12 @@
 package io.flaredb.server.request;
 
+import com.google.common.collect.ImmutableMap;
 import com.google.common.base.Throwables;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;
@@ -19,7 +21,6 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.WriteFailedException;
-import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,6 +35,18 @@ import org.slf4j.LoggerFactory;
 public record RequestFailure(Code code, String message, @Nullable Throwable cause) {
     private static final Logger log = LoggerFactory.getLogger(RequestFailure.class);
     private static final LogRateLimiter READ_FAILURE_LOG = new LogRateLimiter();
+
+/** The codes of the exceptions that are no fault of the store, or that it reports elsewhere. */
+private static final ImmutableMap<Class<?>, Code> EXPECTED = ImmutableMap.<Class<?>, Code>builder()
+.put(IllegalArgumentException.class, Code.INVALID_ARGUMENT)
+.put(ChangeRejectedException.class, Code.FAILED_PRECONDITION)
+// A configuration change calls PD only before it starts.
+.put(PdException.class, Code.FAILED_PRECONDITION)
+.put(ChangeFailedException.class, Code.UNAVAILABLE)
+.put(ConsistencyCheckException.class, Code.UNAVAILABLE)
+.put(RaftOutcomeUnknownException.class, Code.UNKNOWN)
+.put(WriteFailedException.class, Code.UNKNOWN)
+.put(DataCorruptionException.class, Code.DATA_LOSS).buildOrThrow();
 
     /** The kind of failure. Each constant is named after the corresponding gRPC status code. */
     public enum Code {
@@ -66,10 +79,17 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
 
     /** Returns the failure of a request that the store has no capacity to forward. */
     public static RequestFailure rejected(RejectionReason reason) {
-        return new RequestFailure(
-                Code.RESOURCE_EXHAUSTED,
-                "the request had no effect: " + reason.message(),
-                new BlockedException(reason));
+        return noEffect(Code.RESOURCE_EXHAUSTED, reason.message(), new BlockedException(reason));
+    }
+
+    /** Returns a failure that had no effect, and that another store may not have. */
+    public static RequestFailure unavailable(String reason) {
+        return noEffect(Code.UNAVAILABLE, reason, null);
+    }
+
+    /** Returns a failure whose message tells the caller that the request had no effect. */
+    public static RequestFailure noEffect(Code code, String reason, @Nullable Throwable cause) {
+        return new RequestFailure(code, "the request had no effect: " + reason, cause);
     }
 
     /** Returns the details if the failure was caused by an expired session, and otherwise null. */
@@ -91,7 +111,7 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
 
     /** Returns the region error that an exception represents, or null if it represents none. */
     public static @Nullable RegionError regionErrorOf(Throwable exception) {
-        return switch (unwrap(exception)) {
+        return switch (Futures.unwrap(exception)) {
             case RegionException e -> e.error();
             case BlockedException e -> RegionErrors.serverIsBusy(e.reason()).error();
             case NotWritableException e -> RegionErrors.storeNotWritable(messageOf(e)).error();
@@ -101,38 +121,16 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
 
     /** Classifies an exception that is not a region error, and logs it if it is unexpected. */
     public static RequestFailure of(Throwable exception) {
-        Throwable cause = unwrap(exception);
-        Code code =
-                switch (cause) {
-                    case IllegalArgumentException unused -> Code.INVALID_ARGUMENT;
-                    case RequestDeniedException denied -> denied.code();
-                    // A configuration change calls PD only before it starts.
-                    case ChangeRejectedException unused -> Code.FAILED_PRECONDITION;
-                    case PdException unused -> Code.FAILED_PRECONDITION;
-                    case ChangeFailedException unused -> Code.UNAVAILABLE;
-                    case ConsistencyCheckException unused -> Code.UNAVAILABLE;
-                    case RaftOutcomeUnknownException unused -> Code.UNKNOWN;
-                    case WriteFailedException unused -> Code.UNKNOWN;
-                    case DataCorruptionException unused -> Code.DATA_LOSS;
-                    case ReadFailedException unused -> {
-                        if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
-                            log.error("read failed", cause);
-                        }
-                        yield Code.INTERNAL;
-                    }
-                    default -> {
-                        log.error("request failed unexpectedly", cause);
-                        yield Code.INTERNAL;
-                    }
-                };
-        return new RequestFailure(code, messageOf(cause), cause);
-    }
+        Throwable cause = Futures.unwrap(exception);
+        return new RequestFailure(codeOf(cause), messageOf(cause), cause); }
 
-    private static Throwable unwrap(Throwable exception) {
-        return exception instanceof CompletionException && exception.getCause() != null
-                ? exception.getCause()
-                : exception;
-    }
+private static Code codeOf(Throwable cause) {
+if (cause instanceof RequestDeniedException denied) { return denied.code(); }
+for (var expected : EXPECTED.entrySet()) { if (expected.getKey().isInstance(cause)) { return expected.getValue(); } }
+if (!(cause instanceof ReadFailedException)) { log.error("request failed unexpectedly", cause); }
+else if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
+log.error("read failed", cause); }
+return Code.INTERNAL; }
 
     private static String messageOf(Throwable cause) {
         return cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();

@@ -27,7 +27,8 @@ import org.jspecify.annotations.Nullable;
  * therefore reads, reserves that part and reads again, until the result lies within the reserved
  * part. Never blocks. Thread-safe.
  */
-final class ReservingReadHandler {
+record ReservingReadHandler(
+        RegionRouter router, WriteAdmission admission, ReadHandler reads, LockWaitQueue lockWaits) {
     /** These reads need the read permission for all that they reserve. */
     static final Set<KvMethod<?, ?>> METHODS =
             Set.of(KvMethod.CAS_GET, KvMethod.CAS_BATCH_GET, KvMethod.CAS_SCAN);
@@ -45,22 +46,6 @@ final class ReservingReadHandler {
             ReservingRead reserving,
             InFlightRequest<R> request) {}
 
-    private final RegionRouter router;
-    private final WriteAdmission admission;
-    private final ReadHandler reads;
-    private final LockWaitQueue lockWaits;
-
-    ReservingReadHandler(
-            RegionRouter router,
-            WriteAdmission admission,
-            ReadHandler reads,
-            LockWaitQueue lockWaits) {
-        this.router = router;
-        this.admission = admission;
-        this.reads = reads;
-        this.lockWaits = lockWaits;
-    }
-
     <R> void read(
             RegionContext target,
             KvOperation.Read<R> read,
@@ -74,7 +59,7 @@ final class ReservingReadHandler {
             request.fail(e);
             return;
         }
-        String user = request.context().caller().userName();
+        String user = request.user();
         if (target.getPriority().getDurationMs() == 0) {
             lockWaits.release(
                     tenure.transactions(), target.getPriority().getTimestamp(), user, List.of());
@@ -141,16 +126,11 @@ final class ReservingReadHandler {
 
     private void reserve(Call<?> call, Footprint keys, int extraBytes, Runnable next) {
         int sizeBytes = call.read().retainedBytes() + extraBytes;
-        lockWaits
-                .reserve(call.tenure().transactions(), call.reserving(), keys, sizeBytes)
-                .thenCompose(mayChange -> awaitEarlierWrites(call.tenure(), mayChange))
-                .whenComplete((unused, failure) -> {
-                    if (failure == null) {
-                        next.run();
-                    } else {
-                        call.request().fail(failure);
-                    }
-                });
+        var reserved =
+                lockWaits
+                        .reserve(call.tenure().transactions(), call.reserving(), keys, sizeBytes)
+                        .thenCompose(mayChange -> awaitEarlierWrites(call.tenure(), mayChange));
+        call.request().continueAfter(reserved, ordered -> next.run());
     }
 
     /**

@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import java.util.function.Consumer;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -20,4 +21,10 @@ public interface Responder<R> {
     default @Nullable Duration timeout() {
         return null;
     }
+
+/** Returns a responder that passes the outcome to one of two callbacks. */
+static <R> Responder<R> of(Consumer<R> onResponse, Consumer<RequestFailure> onFailure) { return new Responder<>() {
+@Override public void respond(R response) { onResponse.accept(response); }
+
+@Override public void fail(RequestFailure failure) { onFailure.accept(failure); } }; }
 }

@@ -23,7 +23,6 @@ import io.flaredb.proto.kv.RestoreRegionResponse;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.readsnapshot.ReadSource;
 import io.flaredb.server.region.RegionErrors;
@@ -80,17 +79,13 @@ final class RestoreOperations {
                 request.getSerializedSize(),
                 null,
                 new ReadSource(engine)
-                        .bind(
-                                request.getContext(),
-                                (data, range, unused2) ->
-                                        exportPage(
-                                                data,
-                                                new KeyRange(start, range.endExclusive()),
-                                                countOnly)));
+                        .bind(request.getContext(), view -> exportPage(view, start, countOnly)));
     }
 
     private static ExportExtensionsResponse exportPage(
-            KvView data, KeyRange range, boolean countOnly) {
+            ReadSource.View view, Bytes start, boolean countOnly) {
+        KvView data = view.data();
+        KeyRange range = new KeyRange(start, view.range().endExclusive());
         ScanPage<RawEntry> page =
                 data.scanExtensions(
                         new RangeScan(
@@ -183,11 +178,10 @@ final class RestoreOperations {
                                         id,
                                         Long.toUnsignedString(request.getAttempt()),
                                         request.getStepCase());
-        return new KvOperation.Write<>(
-                KeyAccess.WRITE,
+        return KvOperation.Write.blind(
                 new Command.Restore(request.getAttempt(), step),
                 RequestId.getDefaultInstance(),
-                (unused, unused2) -> {
+                applied -> {
                     loadedBytes.increment(sizeBytes);
                     if (arguments != null) {
                         authorizer.audit(KvMethod.RESTORE_REGION, caller, arguments);
@@ -222,10 +216,8 @@ final class RestoreOperations {
     }
 
     private static RestoreStep load(RestoreRegionRequest.Load load) {
-        String problem = SizeLimits.batchProblem(load.getEntriesCount(), load.getSerializedSize());
-        if (problem != null) {
-            throw new IllegalArgumentException(problem);
-        }
+        KvRequestValidator.rejectIfPresent(
+                SizeLimits.batchProblem(load.getEntriesCount(), load.getSerializedSize()));
         if (load.getEntriesList().stream().anyMatch(BackupEntry::getExtension)) {
             return loadExtensions(load.getEntriesList());
         }

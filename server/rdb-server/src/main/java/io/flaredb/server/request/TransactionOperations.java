@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import io.flaredb.net.flow.Futures;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.RejectionReason;
@@ -41,8 +42,8 @@ import java.util.function.Function;
 /** The entries of {@link KvOperations} for CAS batches, transactions and the two-phase commit. */
 record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer authorizer) {
     void addTo(KvOperations table) {
-        table.register(KvMethod.CAS_BATCH, (request, unused) -> batch(request));
-        table.register(KvMethod.COMMIT, (request, unused) -> commit(request));
+        table.register(KvMethod.CAS_BATCH, this::batch);
+        table.register(KvMethod.COMMIT, this::commit);
         registerForNodes(table, KvMethod.TXN_PREPARE, this::prepare);
         registerForNodes(table, KvMethod.TXN_FINISH, TransactionOperations::finish);
         registerForNodes(table, KvMethod.TXN_STATUS, this::status);
@@ -150,8 +151,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 regionOf(request.getKey()),
                 RequestId.getDefaultInstance(),
                 writer ->
-                        writer.write(finish)
-                                .thenApply(unused -> TxnFinishResponse.getDefaultInstance()));
+                        Futures.thenReturn(writer.write(finish), TxnFinishResponse.getDefaultInstance()));
     }
 
     private KvOperation<TxnStatusResponse> status(TxnStatusRequest request) {

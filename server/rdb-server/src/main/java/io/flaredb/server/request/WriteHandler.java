@@ -38,38 +38,18 @@ import org.jspecify.annotations.Nullable;
  * Executes writes, {@code ResolveWrite} and {@code LeaseRelease} through the region's Raft log.
  * Never blocks. Thread-safe.
  */
-final class WriteHandler {
+record WriteHandler(
+        RegionRouter router,
+        WriteAdmission admission,
+        LeaseMonitor leases,
+        LockWaitQueue lockWaits,
+        Consistency readConsistency,
+        SessionOwners owners,
+        TimeSource clock) {
     /** An empty request ID means the same as an absent one. The embedded store sends it. */
-    private static final io.flaredb.proto.kv.RequestId NO_ID =
-            io.flaredb.proto.kv.RequestId.getDefaultInstance();
+    private static final RequestId NO_ID = RequestId.getDefaultInstance();
 
-    private final TimeSource clock;
-    private final RegionRouter router;
-    private final WriteAdmission admission;
-    private final LeaseMonitor leases;
-    private final LockWaitQueue lockWaits;
-    private final Consistency readConsistency;
-
-    WriteHandler(
-            RegionRouter router,
-            WriteAdmission admission,
-            LeaseMonitor leases,
-            LockWaitQueue lockWaits,
-            Consistency readConsistency,
-            TimeSource clock) {
-        this.leases = leases;
-        this.lockWaits = lockWaits;
-        this.readConsistency = readConsistency;
-        this.clock = clock;
-        this.router = router;
-        this.admission = admission;
-    }
-
-    <R> void write(
-            RegionContext target,
-            KvOperation.Write<R> write,
-            long owner,
-            InFlightRequest<R> request) {
+    <R> void write(RegionContext target, KvOperation.Write<R> write, InFlightRequest<R> request) {
         long reservationId = target.getPriority().getTimestamp();
         execute(
                 target,
@@ -77,43 +57,31 @@ final class WriteHandler {
                 request,
                 tenure ->
                         reservationId == 0 || write.command() instanceof Command.Extension
-                                ? submit(tenure, write, WaitPolicy.DEFAULT, owner, request)
+                                ? submit(tenure, write, WaitPolicy.DEFAULT, request)
                                 : lockWaits.writeReserved(
                                         tenure.transactions(),
                                         write.command(),
                                         reservationId,
-                                        request.context().caller().userName(),
+                                        request.user(),
                                         request.timeout(),
-                                        () ->
-                                                checkLeasesAndPropose(
-                                                        tenure, write, owner, request)));
+                                        () -> checkLeasesAndPropose(tenure, write, request)));
     }
 
     <R> void transact(
-            RegionContext target,
-            KvOperation.Transact<R> transact,
-            long owner,
-            InFlightRequest<R> request) {
+            RegionContext target, KvOperation.Transact<R> transact, InFlightRequest<R> request) {
         execute(
                 target,
                 transact.scope(),
                 request,
                 tenure ->
                         transact.run()
-                                .apply(
-                                        writerFor(
-                                                tenure,
-                                                transact,
-                                                WaitPolicy.DEFAULT,
-                                                owner,
-                                                request)));
+                                .apply(writerFor(tenure, transact, WaitPolicy.DEFAULT, request)));
     }
 
     private RegionWriter writerFor(
             LeaderTenure tenure,
             KvOperation.Transact<?> transact,
             WaitPolicy policy,
-            long owner,
             InFlightRequest<?> request) {
         return new RegionWriter() {
             @Override
@@ -123,12 +91,12 @@ final class WriteHandler {
 
             @Override
             public String user() {
-                return request.context().caller().userName();
+                return request.user();
             }
 
             @Override
             public RegionWriter with(WaitPolicy other) {
-                return writerFor(tenure, transact, other, owner, request);
+                return writerFor(tenure, transact, other, request);
             }
 
             @Override
@@ -138,7 +106,7 @@ final class WriteHandler {
                         : WriteHandler.this.requestId(
                                 tenure.peer(),
                                 transact.id().toBuilder().clearLowestInFlight().build(),
-                                owner);
+                                request);
             }
 
             @Override
@@ -158,11 +126,12 @@ final class WriteHandler {
                                 transact.scope(),
                                 command,
                                 id,
-                                (result, unused) -> result);
+                                (result, unused) -> result,
+                                LargeWriteWaitList.Scheduling.IMMEDIATE);
                 if (lockWaits.losesToReservation(tenure.transactions(), command, policy)) {
                     return CompletableFuture.completedFuture(Vote.CONFLICT.result());
                 }
-                return submit(tenure, write, policy, owner, request);
+                return submit(tenure, write, policy, request);
             }
         };
     }
@@ -171,32 +140,28 @@ final class WriteHandler {
             LeaderTenure tenure,
             KvOperation.Write<R> write,
             WaitPolicy policy,
-            long owner,
             InFlightRequest<?> request) {
         if (write.command() instanceof Command.Extension) {
-            return submitToExtension(tenure, write, owner, request);
+            return submitToExtension(tenure, write, request);
         }
         return lockWaits.write(
                 tenure.transactions(),
                 write.command(),
                 policy,
                 request.timeout(),
-                () -> checkLeasesAndPropose(tenure, write, owner, request));
+                () -> checkLeasesAndPropose(tenure, write, request));
     }
 
     /** Transactions cannot lock the keys of an extension, but its large writes block others. */
     private <R> CompletableFuture<R> submitToExtension(
-            LeaderTenure tenure,
-            KvOperation.Write<R> write,
-            long owner,
-            InFlightRequest<?> request) {
+            LeaderTenure tenure, KvOperation.Write<R> write, InFlightRequest<?> request) {
         LargeWriteWaitList waitList = tenure.peer().largeWrites();
         Supplier<CompletableFuture<R>> proposal =
-                () -> propose(tenure, write, write.command(), owner, request);
+                () -> propose(tenure, write, write.command(), request);
         Supplier<LargeWriteWaitList.Request> waiter =
                 () ->
                         lockWaits.largeWriteWaiter(
-                                request.context().caller().userName(),
+                                request.user(),
                                 RaftCommandCodec.sizeOf(new RaftCommand.Write(write.command())),
                                 request.timeout());
         Supplier<CompletableFuture<R>> later =
@@ -214,13 +179,10 @@ final class WriteHandler {
     }
 
     private <R> CompletableFuture<R> checkLeasesAndPropose(
-            LeaderTenure tenure,
-            KvOperation.Write<R> write,
-            long owner,
-            InFlightRequest<?> request) {
+            LeaderTenure tenure, KvOperation.Write<R> write, InFlightRequest<?> request) {
         Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), tenure.range());
         if (otherLeases.isEmpty()) {
-            return propose(tenure, write, write.command(), owner, request);
+            return propose(tenure, write, write.command(), request);
         }
         return leases.attach(
                 write.command(),
@@ -230,7 +192,6 @@ final class WriteHandler {
                                 tenure,
                                 write,
                                 rejection == null ? write.command() : rejection,
-                                owner,
                                 request));
     }
 
@@ -249,7 +210,6 @@ final class WriteHandler {
             LeaderTenure tenure,
             KvOperation.Write<R> write,
             Command command,
-            long owner,
             InFlightRequest<?> request) {
         KvOperation.ResponseFactory<R> response = write.response();
         return propose(
@@ -257,7 +217,7 @@ final class WriteHandler {
                 write.id().equals(NO_ID)
                         ? new RaftCommand.Write(command)
                         : new RaftCommand.IdempotentWrite(
-                                requestId(tenure.peer(), write.id(), owner),
+                                requestId(tenure.peer(), write.id(), request),
                                 clock.currentTimeMillis(),
                                 command),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
@@ -265,10 +225,7 @@ final class WriteHandler {
     }
 
     <R> void resolve(
-            RegionContext target,
-            KvOperation.Resolve<R> resolve,
-            long owner,
-            InFlightRequest<R> request) {
+            RegionContext target, KvOperation.Resolve<R> resolve, InFlightRequest<R> request) {
         execute(
                 target,
                 resolve.scope(),
@@ -277,7 +234,7 @@ final class WriteHandler {
                         propose(
                                 tenure,
                                 new RaftCommand.ResolveWrite(
-                                        requestId(tenure.peer(), resolve.id(), owner),
+                                        requestId(tenure.peer(), resolve.id(), request),
                                         clock.currentTimeMillis()),
                                 resolve.response(),
                                 request));
@@ -306,7 +263,7 @@ final class WriteHandler {
         return admission.propose(
                 tenure,
                 command,
-                request.context().caller().userName(),
+                request.user(),
                 request.context().writeExecutor(),
                 request.context().remainingTime(),
                 applied -> toResponse.apply(dedupResult(applied)));
@@ -327,16 +284,11 @@ final class WriteHandler {
             request.fail(e);
             return;
         }
-        response.whenComplete((message, failure) -> {
-            if (failure == null) {
-                request.succeed(message);
-            } else {
-                request.fail(failure);
-            }
-        });
+        request.completeWith(response);
     }
 
-    private ClientRequestId requestId(RegionPeer region, RequestId id, long owner) {
+    private ClientRequestId requestId(RegionPeer region, RequestId id, InFlightRequest<?> request) {
+        long owner = owners.of(request.context().caller());
         return KvRequestValidator.requestId(
                 id, owner, clock, () -> region.stateMachine().sessions().retainedFromMillis());
     }

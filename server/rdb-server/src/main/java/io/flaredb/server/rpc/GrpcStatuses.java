@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.server.request.RequestFailure;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import io.grpc.stub.StreamObserver;
 
 /** Maps request failures to gRPC statuses. */
 final class GrpcStatuses {
@@ -19,20 +20,7 @@ final class GrpcStatuses {
     private GrpcStatuses() {}
 
     static Status of(RequestFailure failure) {
-        Status status =
-                switch (failure.code()) {
-                    case INVALID_ARGUMENT -> Status.INVALID_ARGUMENT;
-                    case UNAUTHENTICATED -> Status.UNAUTHENTICATED;
-                    case PERMISSION_DENIED -> Status.PERMISSION_DENIED;
-                    case FAILED_PRECONDITION -> Status.FAILED_PRECONDITION;
-                    case UNAVAILABLE -> Status.UNAVAILABLE;
-                    case RESOURCE_EXHAUSTED -> Status.RESOURCE_EXHAUSTED;
-                    case ABORTED -> Status.ABORTED;
-                    case CANCELLED -> Status.CANCELLED;
-                    case UNKNOWN -> Status.UNKNOWN;
-                    case DATA_LOSS -> Status.DATA_LOSS;
-                    case INTERNAL -> Status.INTERNAL;
-                };
+        Status status = Status.Code.valueOf(failure.code().name()).toStatus();
         return status.withDescription(failure.message()).withCause(failure.cause());
     }
 
@@ -61,5 +49,9 @@ final class GrpcStatuses {
             error.setSessionExpired(expired);
         }
         return error.build();
+    }
+
+    static void reject(StreamObserver<?> out, Status status, String description) {
+        out.onError(status.withDescription(description).asRuntimeException());
     }
 }

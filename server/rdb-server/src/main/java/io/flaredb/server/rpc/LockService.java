@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Serves {@code lockpb.proto} over gRPC. Thread-safe. */
 public final class LockService extends FlareLockGrpc.FlareLockImplBase {
-    private static final RequestFailure NOT_JOINED =
+    static final RequestFailure NOT_JOINED =
             new RequestFailure(
                     RequestFailure.Code.UNAVAILABLE,
                     "the store has not joined its cluster yet; retry later",

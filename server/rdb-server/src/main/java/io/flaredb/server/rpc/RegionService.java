@@ -103,9 +103,8 @@ public final class RegionService extends FlareRegionImplBase {
                 error -> TransferLeaderResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    return confChanges
-                            .transferLeader(region, request.getStoreId())
-                            .thenApply(unused -> TransferLeaderResponse.getDefaultInstance());
+                    return Futures.thenReturn(confChanges
+                            .transferLeader(region, request.getStoreId()), TransferLeaderResponse.getDefaultInstance());
                 });
     }
 
@@ -336,8 +335,7 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 null,
                 () ->
-                        verifier.remove(request.getRegion(), request.getPeer())
-                                .thenApply(unused -> DestroyReplicaResponse.getDefaultInstance()));
+                        Futures.thenReturn(verifier.remove(request.getRegion(), request.getPeer()), DestroyReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -373,22 +371,16 @@ public final class RegionService extends FlareRegionImplBase {
             @Nullable Function<RegionError, R> errorResponse,
             Supplier<CompletableFuture<R>> operation) {
         if (request.getSerializedSize() > MAX_REQUEST_BYTES) {
-            out.onError(
-                    Status.INVALID_ARGUMENT
-                            .withDescription(
+            GrpcStatuses.reject(out, Status.INVALID_ARGUMENT, 
                                     "request is %d bytes; the maximum is %d"
                                             .formatted(
-                                                    request.getSerializedSize(), MAX_REQUEST_BYTES))
-                            .asRuntimeException());
+                                                    request.getSerializedSize(), MAX_REQUEST_BYTES));
             return;
         }
         if (!calls.tryAcquire()) {
-            out.onError(
-                    Status.RESOURCE_EXHAUSTED
-                            .withDescription(
+            GrpcStatuses.reject(out, Status.RESOURCE_EXHAUSTED, 
                                     MAX_CALLS
-                                            + " administrative calls are already in flight; retry later")
-                            .asRuntimeException());
+                                            + " administrative calls are already in flight; retry later");
             return;
         }
         Futures.started(
@@ -415,10 +407,7 @@ public final class RegionService extends FlareRegionImplBase {
         if (error == null) {
             out.onError(GrpcStatuses.of(RequestFailure.of(failure)).asRuntimeException());
         } else if (errorResponse == null) {
-            out.onError(
-                    Status.INVALID_ARGUMENT
-                            .withDescription("the store rejected the request: " + error)
-                            .asRuntimeException());
+            GrpcStatuses.reject(out, Status.INVALID_ARGUMENT, "the store rejected the request: " + error);
         } else {
             out.onNext(errorResponse.apply(error));
             out.onCompleted();

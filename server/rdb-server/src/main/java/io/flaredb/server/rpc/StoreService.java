@@ -53,7 +53,7 @@ public final class StoreService extends FlareStoreImplBase {
             return;
         }
         if (!calls.tryAcquire()) {
-            reject(
+            GrpcStatuses.reject(
                     out,
                     Status.RESOURCE_EXHAUSTED,
                     MAX_CALLS + " calls are already waiting for a compaction; retry later");
@@ -85,7 +85,7 @@ public final class StoreService extends FlareStoreImplBase {
             return;
         }
         if (!reports.tryAcquire()) {
-            reject(
+            GrpcStatuses.reject(
                     out,
                     Status.RESOURCE_EXHAUSTED,
                     MAX_REPORTS + " calls are already reading the replicas; retry later");
@@ -102,7 +102,7 @@ public final class StoreService extends FlareStoreImplBase {
                                         .build());
                         out.onCompleted();
                     } catch (RuntimeException e) {
-                        reject(
+                        GrpcStatuses.reject(
                                 out,
                                 Status.FAILED_PRECONDITION,
                                 "cannot read the replicas: " + e.getMessage());
@@ -128,7 +128,7 @@ public final class StoreService extends FlareStoreImplBase {
     /** Rejects a call that is meant for another store, and then returns false. */
     private boolean checkTarget(long clusterId, long storeId, StreamObserver<?> out) {
         if (clusterId != self.clusterId() || storeId != self.storeId()) {
-            reject(
+            GrpcStatuses.reject(
                     out,
                     Status.FAILED_PRECONDITION,
                     "the request is for store %s of cluster %s, but this is store %s of cluster %s"
@@ -146,9 +146,5 @@ public final class StoreService extends FlareStoreImplBase {
         if (out instanceof ServerCallStreamObserver<?> call) {
             call.setOnCancelHandler(() -> {}); // otherwise responding to a cancelled call throws
         }
-    }
-
-    private static void reject(StreamObserver<?> out, Status status, String description) {
-        out.onError(status.withDescription(description).asRuntimeException());
     }
 }

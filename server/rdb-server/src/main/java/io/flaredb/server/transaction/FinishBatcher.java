@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.net.flow.Futures;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -47,8 +48,8 @@ final class FinishBatcher {
             }
             isScheduled = true;
         }
-        return due.computeIfAbsent(table, unused -> new CompletableFuture<>())
-                .thenCompose(unused -> proposal.get());
+        var flushed = due.computeIfAbsent(table, unused -> new CompletableFuture<>());
+return Futures.after(flushed, proposal);
     }
 
     void flush(TransactionTable table) {

@@ -300,8 +300,11 @@ public final class LockWaitQueue {
         if (!Futures.tryExecute(thread, () -> queueOf(table).add(waiter))) {
             waiter.reject(RejectionReason.SHUTTING_DOWN);
         }
-        return waiter.result.whenComplete((unused2, unused3) ->
-                waitTime.record(nanoClock.getAsLong() - waiter.startNanos, TimeUnit.NANOSECONDS));
+        return Futures.always(
+                waiter.result,
+                () ->
+                        waitTime.record(
+                                nanoClock.getAsLong() - waiter.startNanos, TimeUnit.NANOSECONDS));
     }
 
     private RegionWaitQueue queueOf(TransactionTable table) {

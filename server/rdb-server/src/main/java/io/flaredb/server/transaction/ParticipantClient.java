@@ -79,9 +79,9 @@ final class ParticipantClient {
     }
 
     CompletableFuture<Long> timestamp() {
-        return cluster.get()
-                .timestamps(1, Deadline.after(TIMEOUT))
-                .whenComplete((unused, failure) -> isOracleSuspect = failure != null)
+        return Futures.whenEnded(
+                        cluster.get().timestamps(1, Deadline.after(TIMEOUT)),
+                        failure -> isOracleSuspect = failure != null)
                 .thenApply(TimestampRange::first);
     }
 
@@ -134,15 +134,14 @@ final class ParticipantClient {
     /** Finishes a transaction in the regions of these keys. */
     CompletableFuture<Void> finish(List<Bytes> keys, UUID id, boolean commit) {
         var request = TxnFinishRequest.newBuilder().setTransactionId(encode(id)).setCommit(commit);
-        return CompletableFuture.allOf(
-                keys.stream()
-                        .map(key ->
-                                cluster.get()
-                                        .sendByKey(
-                                                KvMethod.TXN_FINISH,
-                                                request.setKey(toProto(key)).build(),
-                                                Deadline.after(TIMEOUT)))
-                        .toArray(CompletableFuture<?>[]::new));
+        return Futures.forEach(
+                keys,
+                key ->
+                        cluster.get()
+                                .sendByKey(
+                                        KvMethod.TXN_FINISH,
+                                        request.setKey(toProto(key)).build(),
+                                        Deadline.after(TIMEOUT)));
     }
 
     CompletableFuture<TxnStatusResponse> status(Bytes anchor, UUID id) {

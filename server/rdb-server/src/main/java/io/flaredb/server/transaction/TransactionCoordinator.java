@@ -160,11 +160,7 @@ public final class TransactionCoordinator implements AutoCloseable {
         Futures.started(() -> attempt(plan, sizeBytes, anchor))
                 .whenComplete((result, failure) -> {
                     outcomes.remove(request);
-                    if (failure == null) {
-                        outcome.complete(result);
-                    } else {
-                        outcome.completeExceptionally(failure);
-                    }
+                    Futures.complete(outcome, result, failure);
                 });
         return outcome;
     }
@@ -266,15 +262,10 @@ public final class TransactionCoordinator implements AutoCloseable {
                 });
     }
 
-    private Counter counterOf(@Nullable CommandResult result) {
-        return switch (result) {
-            case CommandResult.Committed unused -> committed;
-            case CommandResult.BatchSwapped unused -> committed;
-            case CommandResult.Aborted() -> conflicts;
-            case CommandResult.BatchConflict unused -> conflicts;
-            case null, default -> failed;
-        };
-    }
+private Counter counterOf(@Nullable CommandResult result) {
+if (result instanceof CommandResult.Committed || result instanceof CommandResult.BatchSwapped) { return committed; }
+boolean isConflict = result instanceof CommandResult.Aborted || result instanceof CommandResult.BatchConflict;
+return isConflict ? conflicts : failed; }
 
     /** Prepares a part for the coordinator in another region. */
     public CompletableFuture<TxnPrepareResponse> prepare(

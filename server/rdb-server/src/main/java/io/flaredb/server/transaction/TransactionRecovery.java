@@ -164,7 +164,7 @@ final class TransactionRecovery {
             enter(
                     commit ? State.COMMITTING : State.ABORTING,
                     propose(tenure, new Command.Finish(part.id(), commit)),
-                    unused -> {
+                    () -> {
                         recovered.increment();
                         finish(true);
                     });

@@ -1,13 +1,14 @@
 package io.flaredb.server.watch;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.auth.KeyAccess;
-import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.KvAuthorizer;
+import io.flaredb.server.request.RequestDeniedException;
 import io.grpc.Status;
-import io.grpc.StatusException;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -18,23 +19,19 @@ import java.util.Map;
 public final class WatchAdmission {
     private static final String RPC = "WatchRegion";
 
-    private final AccessControl access;
+    private final KvAuthorizer authorizer;
     private final WatchLimits limits;
-    private final Map<String, Integer> countByUser = new HashMap<>(); // guarded by this
+    private final Multiset<String> countByUser = HashMultiset.create(); // guarded by this
     private int count; // guarded by this
 
     public WatchAdmission(AccessControl access, WatchLimits limits) {
-        this.access = access;
+        this.authorizer = new KvAuthorizer(access);
         this.limits = limits;
     }
 
     /** Returns the user for whom a node watches, or else the sender. */
     CallerIdentity identify(CallerIdentity sender, RegionContext target) {
-        try {
-            return access.onBehalfOf(sender, target.getOnBehalfOf(), target.getOnBehalfOfTokenId());
-        } catch (StatusException e) {
-            throw deny(RPC, sender, e.getStatus());
-        }
+        return authorizer.onBehalfOf(RPC, sender, target);
     }
 
     /** Checks the read permission for a whole range under the current policy. */
@@ -44,33 +41,7 @@ public final class WatchAdmission {
 
     /** Checks the same permission for the RPC with the given name. */
     public void authorize(String rpc, CallerIdentity caller, KeyRange range) {
-        try {
-            if (!access.isEnabled() || access.privilegesOf(caller).allows(KeyAccess.READ, range)) {
-                return;
-            }
-        } catch (StatusException e) {
-            throw deny(rpc, caller, e.getStatus());
-        }
-        throw deny(
-                rpc,
-                caller,
-                Status.PERMISSION_DENIED.withDescription(
-                        "%s needs the read permission for all keys from %s to %s; ask an administrator for a role with that access"
-                                .formatted(
-                                        caller,
-                                        range.startInclusive().isEmpty()
-                                                ? "the start"
-                                                : range.startInclusive(),
-                                        range.endExclusive().isEmpty()
-                                                ? "the end"
-                                                : range.endExclusive())));
-    }
-
-    private WatchRejectedException deny(String rpc, CallerIdentity caller, Status status) {
-        access.audit().denied(caller, rpc, status);
-        return new WatchRejectedException(
-                RequestFailure.Code.valueOf(status.getCode().name()),
-                String.valueOf(status.getDescription()));
+        authorizer.requireRead(rpc, caller, range);
     }
 
     /** Counts a watch until it is {@link #release released}. */
@@ -80,11 +51,11 @@ public final class WatchAdmission {
             throw tooMany("the store has " + count);
         }
         if (caller.kind() == CallerIdentity.Kind.USER) {
-            int own = countByUser.getOrDefault(caller.name(), 0);
+            int own = countByUser.count(caller.name());
             if (own + slots > limits.maxWatchesPerUser()) {
                 throw tooMany("user %s has %d on the store".formatted(caller.name(), own));
             }
-            countByUser.put(caller.name(), own + slots);
+            countByUser.add(caller.name(), slots);
         }
         count += slots;
     }
@@ -93,19 +64,18 @@ public final class WatchAdmission {
         return limits.slotsOf(range.startInclusive().size() + range.endExclusive().size());
     }
 
-    private static WatchRejectedException tooMany(String usage) {
-        return new WatchRejectedException(
-                RequestFailure.Code.FAILED_PRECONDITION,
-                "too many watches: %s, and this one would exceed the maximum; close unused watches, watch a prefix instead of many keys, or raise --max-watches"
-                        .formatted(usage));
+    private static RequestDeniedException tooMany(String usage) {
+        return new RequestDeniedException(
+                Status.FAILED_PRECONDITION.withDescription(
+                        "too many watches: %s, and this one would exceed the maximum; close unused watches, watch a prefix instead of many keys, or raise --max-watches"
+                                .formatted(usage)));
     }
 
     public synchronized void release(CallerIdentity caller, KeyRange range) {
         int slots = slotsOf(range);
         count -= slots;
         if (caller.kind() == CallerIdentity.Kind.USER) {
-            countByUser.computeIfPresent(
-                    caller.name(), (unused, own) -> own == slots ? null : own - slots);
+            countByUser.remove(caller.name(), slots);
         }
     }
 

@@ -111,7 +111,7 @@ final class WatchDispatcher {
             LeaderTenure tenure,
             CompletableFuture<?> readable,
             @Nullable CompletableFuture<?> committed,
-            WatchSink sink) {
+            WatchSink<WatchRegionResponse> sink) {
         Stream stream = new Stream(subscription, sink);
         loop.execute(() -> streams.add(stream));
         readable.whenCompleteAsync(
@@ -271,7 +271,7 @@ final class WatchDispatcher {
     /** The flow control and the life cycle of one watch. */
     private final class Stream implements WatchStream, CatchUpReader.Subscriber<HistoryPosition> {
         private final Subscription subscription;
-        private final WatchSink sink;
+        private final WatchSink<WatchRegionResponse> sink;
         private final Runnable wake = new CoalescingTrigger(loop, this::schedule);
         private final Runnable cancel = new CoalescingTrigger(loop, this::release);
         private @Nullable Watcher watcher; // null until the watch is established
@@ -292,7 +292,7 @@ final class WatchDispatcher {
         private boolean progressDue;
         private boolean released;
 
-        Stream(Subscription subscription, WatchSink sink) {
+        Stream(Subscription subscription, WatchSink<WatchRegionResponse> sink) {
             this.subscription = subscription;
             this.sink = sink;
         }

@@ -8,8 +8,10 @@ import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
+import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -20,6 +22,7 @@ import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.request.RequestDeniedException;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.watch.WatchDispatcher.Subscription;
@@ -103,7 +106,10 @@ public final class WatchHandler implements AutoCloseable {
      *
      * @param sender the authenticated caller
      */
-    public WatchStream open(WatchRegionRequest request, CallerIdentity sender, WatchSink sink) {
+    public WatchStream open(
+            WatchRegionRequest request,
+            CallerIdentity sender,
+            WatchSink<WatchRegionResponse> sink) {
         try {
             Subscription subscription =
                     parse(request, admission.identify(sender, request.getContext()));
@@ -128,36 +134,34 @@ public final class WatchHandler implements AutoCloseable {
         try {
             admission.authorize("Watch", caller, range);
             return null;
-        } catch (WatchRejectedException e) {
-            return e.failure();
+        } catch (RequestDeniedException e) {
+            return RequestFailure.of(e);
         }
     }
 
     private synchronized WatchStream start(
-            Subscription subscription, LeaderTenure tenure, WatchSink sink) {
+            Subscription subscription, LeaderTenure tenure, WatchSink<WatchRegionResponse> sink) {
         RegionPeer peer = tenure.peer();
         if (closed) {
             throw WatchDispatcher.shuttingDown();
         }
         admission.acquire(subscription.caller(), subscription.range());
-        CompletableFuture<?> readable =
-                CompletableFuture.completedFuture(peer)
-                        .thenCompose(this::markWatched)
-                        .thenCompose(unused -> peer.readIndex(Consistency.READ_INDEX));
+        var marked = CompletableFuture.completedFuture(peer).thenCompose(this::markWatched);
+CompletableFuture<?> readable = Futures.after(marked, () -> peer.readIndex(Consistency.READ_INDEX));
         // A commit can be acknowledged before this region has applied it.
         Supplier<CompletableFuture<?>> awaitCommits =
                 () ->
                         lockWaits.awaitIntents(
                                 tenure.transactions(), Footprint.reading(subscription.range()), 0);
         if (subscription.position() == null) {
-            readable = readable.thenCompose(unused -> awaitCommits.get());
+            readable = Futures.after(readable, () -> awaitCommits.get());
         }
         // An undecided commit delays only the sync, and not the events of the other keys.
         return dispatcher.open(
                 subscription,
                 tenure,
                 readable,
-                subscription.sync() ? readable.thenCompose(unused -> awaitCommits.get()) : null,
+                subscription.sync() ? Futures.after(readable, () -> awaitCommits.get()) : null,
                 sink);
     }
 
@@ -180,42 +184,28 @@ public final class WatchHandler implements AutoCloseable {
     }
 
     private static Subscription parse(WatchRegionRequest request, CallerIdentity caller) {
-        KeyRange range =
-                new KeyRange(
-                        bound("start_key", request.getStartKey()),
-                        bound("end_key", request.getEndKey()));
+        KeyRange range = rangeOf(request.getStartKey(), request.getEndKey());
         if (range.isEmpty()) {
             throw new IllegalArgumentException(
                     "the range from %s to %s is empty; start_key must be below end_key"
                             .formatted(range.startInclusive(), range.endExclusive()));
         }
-        Bytes start = range.startInclusive();
-        boolean infrequent = request.getInfrequentProgress();
-        boolean sync = request.getSync();
-        if (!request.hasPosition()) {
-            return new Subscription(
-                    caller,
-                    range,
-                    request.getInitialState() ? start : null,
-                    null,
-                    infrequent,
-                    sync);
-        }
-        WatchPosition position = request.getPosition();
-        if (!position.hasScanKey()) {
-            return new Subscription(caller, range, null, position, infrequent, sync);
-        }
-        Bytes scanKey = bound("scan_key", position.getScanKey());
-        if (scanKey.compareTo(start) <= 0) { // the client has no key yet, so it needs no history
-            return new Subscription(caller, range, start, null, infrequent, sync);
-        }
-        return new Subscription(
-                caller,
-                range,
-                range.contains(scanKey) ? scanKey : null,
-                position,
-                infrequent,
-                sync);
+WatchPosition position = request.hasPosition() ? request.getPosition() : null;
+Bytes scanKey = null;
+if (position == null) { scanKey = request.getInitialState() ? range.startInclusive() : null; }
+else if (position.hasScanKey()) {
+Bytes reached = bound("scan_key", position.getScanKey());
+if (reached.compareTo(range.startInclusive()) <= 0) {
+scanKey = range.startInclusive();
+position = null; // the client has no key yet, so it needs no history
+} else if (range.contains(reached)) { scanKey = reached; } }
+return new Subscription(caller, range, scanKey, position, request.getInfrequentProgress(), request.getSync()); }
+
+    /**
+     * Returns the range of a watch request, or throws IllegalArgumentException if it is too long.
+     */
+    public static KeyRange rangeOf(ByteString start, ByteString end) {
+        return new KeyRange(bound("start_key", start), bound("end_key", end));
     }
 
     private static Bytes bound(String field, ByteString key) {

@@ -3,6 +3,7 @@ package io.flaredb.server.watch;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
@@ -25,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * Reads the pages of a watch's initial state and of the stored history on the store's read pool.
  * Thread-safe.
  */
-final class WatchPageReader {
+record WatchPageReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
     /**
      * The keys of a range at one position of the region's history.
      *
@@ -37,16 +38,6 @@ final class WatchPageReader {
             @Nullable Bytes resumeKey,
             HistoryPosition position,
             long sizeBytes) {}
-
-    private final StorageEngine engine;
-    private final ReadPool pool;
-    private final Consumer<Throwable> onCorruption;
-
-    WatchPageReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
-        this.engine = engine;
-        this.pool = pool;
-        this.onCorruption = onCorruption;
-    }
 
     /**
      * Returns the position after a replica's log. No valid position is beyond that of the leader.
@@ -108,11 +99,8 @@ final class WatchPageReader {
     }
 
     private <T> CompletableFuture<T> submit(RegionPeer peer, Supplier<T> read) {
-        try {
-            return CompletableFuture.supplyAsync(() -> readChecked(peer, read), pool::submit);
-        } catch (RuntimeException e) {
-            return CompletableFuture.failedFuture(e);
-        }
+        return Futures.started(
+                () -> CompletableFuture.supplyAsync(() -> readChecked(peer, read), pool::submit));
     }
 
     private <T> T readChecked(RegionPeer peer, Supplier<T> read) {

@@ -1,14 +1,13 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.server.request.RequestFailure;
 
 /**
- * The transport of one watch of a region. The store calls it from one thread at a time, possibly
- * before {@code WatchHandler.open} returns. No method may block, because all watches of the store
- * share that thread.
+ * The transport of one watch, with responses of type {@code R}. The store calls it from one thread
+ * at a time, possibly before {@code WatchHandler.open} returns. No method may block, because all
+ * watches of the store share that thread.
  */
-public interface WatchSink {
+public interface WatchSink<R> {
     /**
      * Returns whether the transport has passed on all responses and accepts another one. After it
      * has returned false, the transport must call {@link WatchStream#onReady} when that changes.
@@ -16,7 +15,7 @@ public interface WatchSink {
     boolean isReady();
 
     /** Sends a response. The last responses of a stream may be sent while it is not ready. */
-    void send(WatchRegionResponse response);
+    void send(R response);
 
     /** Ends the stream after a response with a region error or with {@code history_lost}. */
     void complete();

@@ -89,7 +89,7 @@ class RegionStateMachineTest {
     }
 
     private RegionStateMachine machine() {
-        return new RegionStateMachine(
+        return new RegionStateMachine(new RegionStateMachine.Replica(
                 engine,
                 new KvStateMachine(
                         engine.replicas(),
@@ -105,7 +105,7 @@ class RegionStateMachineTest {
                 gate,
                 List::of,
                 new NoNeighbors(),
-                () -> {});
+                () -> {}));
     }
 
     @AfterEach

@@ -22,6 +22,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.watch.WatchSink;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -60,8 +61,7 @@ class ForwardedWatchTest {
     }
 
     private WatchResponse firstResponse(Consumer<WatchConsumer> afterFirstTick) {
-        try (StoreNode node = StoreNode.open(directory, TestStores.DEFAULTS, unused -> {});
-                Timer timer = new Timer("timer")) {
+        try (StoreNode node = StoreNode.open(directory, TestStores.DEFAULTS, unused -> {})) {
             var cluster =
                     new FakeClusterClient(() -> node) {
                         @Override
@@ -80,13 +80,11 @@ class ForwardedWatchTest {
             try {
                 new ForwardedWatch(
                                 proxy,
-                                cluster,
-                                timer,
-                                RequestFailure::of,
+                                
                                 CallerIdentity.ANONYMOUS,
                                 new RecordingCall())
                         .start(WatchRequest.newBuilder().setCursor(CURSOR.toString()).build());
-                timer.after(TimeUnit.SECONDS.toNanos(1), () -> consumer.thenAccept(afterFirstTick));
+                proxy.timer.after(TimeUnit.SECONDS.toNanos(1), () -> consumer.thenAccept(afterFirstTick));
                 return firstResponse.orTimeout(30, TimeUnit.SECONDS).join();
             } finally {
                 proxy.close();
@@ -112,7 +110,12 @@ class ForwardedWatchTest {
         public void close() {}
     }
 
-    private final class RecordingCall implements WatchProxy.Call {
+    private final class RecordingCall implements WatchSink<WatchResponse> {
+        @Override
+        public void complete() {
+            throw new AssertionError("a forwarded watch ends only with a failure");
+        }
+
         @Override
         public boolean isReady() {
             return true;

@@ -21,7 +21,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 
 /** An in-process watch that is ready only after the test has taken its last response. */
-final class RecordingWatch implements WatchSink, AutoCloseable {
+final class RecordingWatch implements WatchSink<WatchRegionResponse>, AutoCloseable {
     private final BlockingQueue<WatchRegionResponse> unread = new LinkedBlockingQueue<>();
     private final CompletableFuture<String> ending = new CompletableFuture<>();
     private final WatchStream stream;

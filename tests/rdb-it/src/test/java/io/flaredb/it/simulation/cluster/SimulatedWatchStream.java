@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * A {@code WatchRegion} call. Like a gRPC stream, it is ordered and has flow control, and a lost
  * message breaks it.
  */
-final class SimulatedWatchStream implements RegionStream, WatchSink {
+final class SimulatedWatchStream implements RegionStream, WatchSink<WatchRegionResponse> {
     /** The Java client's timeout for a stream without responses. */
     private static final long MAX_SILENCE_NANOS = 6 * SECOND;
 

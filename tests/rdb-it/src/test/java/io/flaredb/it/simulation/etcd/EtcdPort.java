@@ -13,6 +13,7 @@ import io.flaredb.etcd.proto.AuthChangeResponse;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.AutoCompactor;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
@@ -92,7 +93,7 @@ final class EtcdPort {
                                 new SimulatedClient(cluster, process),
                                 () -> node.identity().clusterId(),
                                 4 << 20));
-        var keySpace = new KeySpaceClient(node, NAMESPACE);
+        var keySpace = new KeySpaceClient(node, NAMESPACE, EtcdRequestLimits.DEFAULT, false);
         var binder =
                 new CallBinder(
                         () -> loop,
