@@ -154,7 +154,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
                     .execute(() ->
                             responder
                                     .sendPiece(piece)
-                                    .addListener(write -> Futures.complete(sent, true, write.cause())));
+                                    .addListener(
+                                            write -> Futures.complete(sent, true, write.cause())));
             awaitSent.accept(sent);
         }
     }

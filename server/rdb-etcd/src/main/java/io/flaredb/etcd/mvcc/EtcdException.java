@@ -5,6 +5,7 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RequestError;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import org.jspecify.annotations.Nullable;
 
 /** An expected failure of a request, with the status that the client receives. */
 public final class EtcdException extends StatusRuntimeException {
@@ -15,7 +16,7 @@ public final class EtcdException extends StatusRuntimeException {
         super(status);
     }
 
-    public EtcdException(Status code, String description) {
+    public EtcdException(Status code, @Nullable String description) {
         this(code.withDescription(description));
     }
 

@@ -116,7 +116,9 @@ public final class RangeQuery {
                     }
                     hasStoppedEarly = matches == limit();
                     if (!hasStoppedEarly) {
-                        if (kept.size() == matches) { tryKeep(each); }
+                        if (kept.size() == matches) {
+                            tryKeep(each);
+                        }
                         measure(each);
                     }
                     return !hasStoppedEarly;
@@ -206,7 +208,7 @@ public final class RangeQuery {
     }
 
     @CanIgnoreReturnValue
-private boolean tryKeep(KeyVersion version) {
+    private boolean tryKeep(KeyVersion version) {
         if (!fits(kept.size() + 1, keptBytes + sizeOf(version))) {
             return false;
         }

@@ -29,7 +29,9 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
                 keySpace.requireAdmin(OPERATION, context),
                 () -> {
                     audit.started(caller, OPERATION, arguments);
-                    return Futures.whenEnded(Futures.started(() -> transferTo(target)), error ->
+                    return Futures.whenEnded(
+                            Futures.started(() -> transferTo(target)),
+                            error ->
                                     audit.finished(
                                             caller,
                                             OPERATION,
@@ -54,7 +56,9 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
             throw rejection("the key space has no region of its own yet; retry later");
         }
         var transfer = Futures.started(() -> node.confChanges().transferLeader(replica, storeId));
-        return Futures.thenReturn(Futures.mapFailure(transfer, EtcdLeaderMover::translate), MoveLeaderResponse.getDefaultInstance());
+        return Futures.thenReturn(
+                Futures.mapFailure(transfer, EtcdLeaderMover::translate),
+                MoveLeaderResponse.getDefaultInstance());
     }
 
     private static EtcdException translate(Throwable failure) {

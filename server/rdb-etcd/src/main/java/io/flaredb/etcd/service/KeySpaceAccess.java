@@ -136,8 +136,9 @@ public final class KeySpaceAccess {
                 return CompletableFuture.failedFuture(
                         audited(e, context.caller(), RequestTraits.logNameOf(request)));
             }
-            var refresh = retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route));
-return Futures.after(refresh, () -> attempt(request, context, route, attempt + 1));
+            var refresh =
+                    retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route));
+            return Futures.after(refresh, () -> attempt(request, context, route, attempt + 1));
         }
         return sendAndCatchUp(
                         request.toBuilder().setAuthorization(authorization).build(), context, route)
@@ -234,9 +235,17 @@ return Futures.after(refresh, () -> attempt(request, context, route, attempt + 1
         if (running != null) {
             return Futures.after(running, () -> catchUp(version, route, attempt + 1));
         }
-        var loaded = Futures.started(() -> route.send(READ_POLICY, LOAD)).thenAccept(response -> update(response.getPolicyVersion(), response.getPolicy()));
-Runnable release = () -> { load.set(null); own.complete(true); };
-return Futures.after(Futures.always(loaded, release), () -> catchUp(version, route, attempt + 1));
+        var loaded =
+                Futures.started(() -> route.send(READ_POLICY, LOAD))
+                        .thenAccept(response ->
+                                update(response.getPolicyVersion(), response.getPolicy()));
+        Runnable release =
+                () -> {
+                    load.set(null);
+                    own.complete(true);
+                };
+        return Futures.after(
+                Futures.always(loaded, release), () -> catchUp(version, route, attempt + 1));
     }
 
     private synchronized void update(PolicyVersion version, AuthPolicy stored) {

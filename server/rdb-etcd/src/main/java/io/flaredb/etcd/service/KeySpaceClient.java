@@ -155,9 +155,7 @@ public final class KeySpaceClient {
 
     /** Completes normally when a refresh has ended, or after {@link #REFRESH_TIMEOUT}. */
     CompletableFuture<?> awaitRefresh(CompletableFuture<?> refresh) {
-        return scheduler()
-                .completeOnTimeout(
-                        Futures.settled(refresh), false, REFRESH_TIMEOUT);
+        return scheduler().completeOnTimeout(Futures.settled(refresh), false, REFRESH_TIMEOUT);
     }
 
     private CompletableFuture<?> refreshWith(Supplier<CompletableFuture<KeySpaceResponse>> read) {

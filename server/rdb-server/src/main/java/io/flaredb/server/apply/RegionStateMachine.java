@@ -93,9 +93,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             Neighbors neighbors,
             Runnable onApplied) {}
 
-/** Creates the adapter. Call it before the region's Raft group starts. */
-public RegionStateMachine(Replica replica) {
-this.replica = replica;
+    /** Creates the adapter. Call it before the region's Raft group starts. */
+    public RegionStateMachine(Replica replica) {
+        this.replica = replica;
         this.lastIndexAtStart = replica.engine.replicas().log(replica.kv.region()).lastIndex();
         resetClockToStoredTime();
         loadTransactions();
@@ -158,7 +158,9 @@ this.replica = replica;
     @Override
     public void checkSnapshot(ApplyState snapshot) {
         replica.installGate.check();
-        replica.engine.replicas().checkInstallable(replica.kv.region(), replica.kv.bounds(), snapshot);
+        replica.engine
+                .replicas()
+                .checkInstallable(replica.kv.region(), replica.kv.bounds(), snapshot);
     }
 
     /** A copy of a damaged replica would give it the majority in the next consistency check. */
@@ -176,7 +178,8 @@ this.replica = replica;
     /** A frozen replica rejects snapshots, so it must be able to catch up from the log. */
     @Override
     public boolean allowsCompaction() {
-        return !replica.engine.applyState(replica.kv.region()).mergePhase().isFrozen() && !replica.neighbors.needsLog();
+        return !replica.engine.applyState(replica.kv.region()).mergePhase().isFrozen()
+                && !replica.neighbors.needsLog();
     }
 
     @Override

@@ -121,9 +121,19 @@ final class AutoSplitter {
     }
 
     private void onEnded(RegionPeer region, @Nullable Throwable failure) {
-        if (failure == null) { retries.remove(region.id()); } else if (failure instanceof RegionException) { postpone(region, BUSY_BACKOFF); } else {
-if (failureLog.isDue()) { log.info("region {}: the automatic split failed and will be retried: {}", region.id(), failure.getMessage()); }
-postpone(region, FAILURE_BACKOFF); }
+        if (failure == null) {
+            retries.remove(region.id());
+        } else if (failure instanceof RegionException) {
+            postpone(region, BUSY_BACKOFF);
+        } else {
+            if (failureLog.isDue()) {
+                log.info(
+                        "region {}: the automatic split failed and will be retried: {}",
+                        region.id(),
+                        failure.getMessage());
+            }
+            postpone(region, FAILURE_BACKOFF);
+        }
     }
 
     private void postpone(RegionPeer region, Duration firstBackoff) {

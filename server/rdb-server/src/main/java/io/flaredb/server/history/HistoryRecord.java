@@ -53,10 +53,14 @@ record HistoryRecord(long endOffset, long timeMillis, List<HistoryEvent> events)
         ByteBuffer out = ByteBuffer.allocate(sizeBytes()).putLong(endOffset).putLong(timeMillis);
         for (HistoryEvent event : events) {
             switch (event.change()) {
-                case KvChange.Put put -> putEvent(out, PUT, event, put.version(), put.key(), put.value());
-case KvChange.OfKey removal -> { byte type = removal instanceof KvChange.Expire ? EXPIRE : DELETE;
-putEvent(out, type, event, removal.version(), removal.key(), Bytes.EMPTY); }
-case KvChange.DeleteRange(var unused, KeyRange(Bytes start, Bytes end)) -> putEvent(out, DELETE_RANGE, event, 0, start, end);
+                case KvChange.Put put ->
+                        putEvent(out, PUT, event, put.version(), put.key(), put.value());
+                case KvChange.OfKey removal -> {
+                    byte type = removal instanceof KvChange.Expire ? EXPIRE : DELETE;
+                    putEvent(out, type, event, removal.version(), removal.key(), Bytes.EMPTY);
+                }
+                case KvChange.DeleteRange(var unused, KeyRange(Bytes start, Bytes end)) ->
+                        putEvent(out, DELETE_RANGE, event, 0, start, end);
             }
         }
         return out.array();

@@ -207,9 +207,13 @@ final class AttachmentCleaner {
     }
 
     private void runRound() {
-        var checked = Futures.started(() -> loaded.isDone() ? loaded : load()).thenRun(this::checkDueLeases);
-var deleted = Futures.after(checked, this::deleteQueuedLeases);
-Futures.whenEnded(deleted, failure -> {
+        var checked =
+                Futures.started(() -> loaded.isDone() ? loaded : load())
+                        .thenRun(this::checkDueLeases);
+        var deleted = Futures.after(checked, this::deleteQueuedLeases);
+        Futures.whenEnded(
+                deleted,
+                failure -> {
                     scheduleNextRound(failure != null);
                     if (failure != null) {
                         report(failure);
@@ -290,8 +294,10 @@ Futures.whenEnded(deleted, failure -> {
         }
         Set<Bytes> incomplete = new HashSet<>();
         var indexed = Futures.started(() -> deleteBatches(remaining, incomplete));
-var all = Futures.after(indexed, () -> deleteByScan(incomplete));
-return Futures.whenEnded(all, failure -> {
+        var all = Futures.after(indexed, () -> deleteByScan(incomplete));
+        return Futures.whenEnded(
+                all,
+                failure -> {
                     if (failure != null) {
                         retryRound(incomplete);
                     }

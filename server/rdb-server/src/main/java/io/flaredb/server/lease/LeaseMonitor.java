@@ -175,9 +175,11 @@ public final class LeaseMonitor implements AutoCloseable {
         var reserved = reserve(0);
         var writes = attaching.stream().filter(write -> write.leaseIds.contains(leaseId)).toList();
         var attached = Futures.forEach(writes, AttachingWrite::finished);
-// A deposed leader would miss keys.
-var confirmed = Futures.after(attached, () -> region.readIndex(consistency));
-CompletableFuture<Boolean> released = confirmed.thenCompose(unused -> {
+        // A deposed leader would miss keys.
+        var confirmed = Futures.after(attached, () -> region.readIndex(consistency));
+        CompletableFuture<Boolean> released =
+                confirmed
+                        .thenCompose(unused -> {
                             AttachmentCleaner cleaner = currentCleaner(region);
                             if (cleaner == null || cleaner.tenure() != tenure) {
                                 throw tenure.endedError();

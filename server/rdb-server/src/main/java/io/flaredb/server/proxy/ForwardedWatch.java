@@ -1,6 +1,5 @@
 package io.flaredb.server.proxy;
 
-import io.flaredb.net.flow.Futures;
 import static io.flaredb.rpc.ByteStrings.toProto;
 
 import io.flaredb.bytes.KeyRange;
@@ -12,6 +11,7 @@ import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchNotification;
 import io.flaredb.proto.kv.WatchRequest;
@@ -99,8 +99,10 @@ final class ForwardedWatch implements WatchStream {
         Upstream started = new Upstream(options);
         upstream = started;
         Duration timeout = options.cursor() == null ? START_TIMEOUT : RESUME_TIMEOUT;
-var established = started.watcher.start(Deadline.after(timeout, () -> started.closed));
-Futures.whenEnded(established, error -> {
+        var established = started.watcher.start(Deadline.after(timeout, () -> started.closed));
+        Futures.whenEnded(
+                established,
+                error -> {
                     if (error != null) {
                         started.onError(error);
                     }

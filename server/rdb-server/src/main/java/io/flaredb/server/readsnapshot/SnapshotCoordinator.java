@@ -188,8 +188,8 @@ public final class SnapshotCoordinator implements AutoCloseable {
             }
         }
         var protocol = new SnapshotProtocol(cluster.get(), range);
-var cut = new SnapshotCut(loop, first.id(), protocol, () -> waitingResults(range));
-Futures.whenEnded(cut.start(), failure -> onAttemptEnded(range, failure));
+        var cut = new SnapshotCut(loop, first.id(), protocol, () -> waitingResults(range));
+        Futures.whenEnded(cut.start(), failure -> onAttemptEnded(range, failure));
     }
 
     private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {

@@ -87,8 +87,11 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
     CompletableFuture<Boolean> renew(long timestamp, SnapshotHandle handle) {
         List<SnapshotStepResponse> responses = new CopyOnWriteArrayList<>();
         var renewal = request(Step.STEP_RENEW, timestamp, List.of(handle));
-var probe = request(Step.STEP_PROBE, timestamp, List.of(handle));
-return Futures.after(update(renewal, responses, MAX_UPDATE_ROUNDS), () -> probe(responses, probe)).exceptionallyCompose(failure ->
+        var probe = request(Step.STEP_PROBE, timestamp, List.of(handle));
+        return Futures.after(
+                        update(renewal, responses, MAX_UPDATE_ROUNDS),
+                        () -> probe(responses, probe))
+                .exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof SnapshotLostException
                                 ? CompletableFuture.completedFuture(false)
                                 : CompletableFuture.failedFuture(failure));
@@ -126,9 +129,12 @@ return Futures.after(update(renewal, responses, MAX_UPDATE_ROUNDS), () -> probe(
             throw regionsChanged();
         }
         List<CompletableFuture<?>> sent = new ArrayList<>();
-        var located = locate(updated, (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)));
-var answered = Futures.after(located, () -> Futures.forEach(sent, each -> each));
-return Futures.after(answered, () -> update(step, responses, rounds - 1));
+        var located =
+                locate(
+                        updated,
+                        (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)));
+        var answered = Futures.after(located, () -> Futures.forEach(sent, each -> each));
+        return Futures.after(answered, () -> update(step, responses, rounds - 1));
     }
 
     CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {

@@ -135,7 +135,7 @@ final class WriteHold {
             List<Supplier<CompletableFuture<?>>> cuts = new ArrayList<>();
             for (HeldRegion each : regions) {
                 var logged = Futures.after(each.due(), () -> log(each.tenure(), cut));
-CompletableFuture<?> pinned = Futures.always(logged, each.hold()::resumeReads);
+                CompletableFuture<?> pinned = Futures.always(logged, each.hold()::resumeReads);
                 each.hold().resumeAfter(() -> each.due().complete(true));
                 cuts.add(() -> {
                     each.hold().end();

@@ -365,18 +365,19 @@ public final class PeerRegistry {
                         ? new RaftConfiguration(peer.metadata().peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
-                new RegionStateMachine(new RegionStateMachine.Replica(
-                        engine,
-                        peer.stateMachine(),
-                        peer.metadata(),
-                        peer.checksums(),
-                        checksumWorker,
-                        peer.clock(),
-                        peer.pins(),
-                        installGate,
-                        peer::differingStoreIds,
-                        new LocalNeighbors(peer),
-                        loop::signal));
+                new RegionStateMachine(
+                        new RegionStateMachine.Replica(
+                                engine,
+                                peer.stateMachine(),
+                                peer.metadata(),
+                                peer.checksums(),
+                                checksumWorker,
+                                peer.clock(),
+                                peer.pins(),
+                                installGate,
+                                peer::differingStoreIds,
+                                new LocalNeighbors(peer),
+                                loop::signal));
         peer.checksums().setListener(result -> onChecksum.accept(peer, result));
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);

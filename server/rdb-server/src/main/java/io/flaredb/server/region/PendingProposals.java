@@ -1,8 +1,8 @@
 package io.flaredb.server.region;
 
-import io.flaredb.net.flow.Futures;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.net.flow.Futures;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
@@ -54,8 +54,11 @@ final class PendingProposals {
 
     private CompletableFuture<ApplyResult> submit(
             Supplier<CompletableFuture<ApplyResult>> proposal) {
-        if (pauses.get() > 0) { return CompletableFuture.failedFuture(RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER)); }
-return Futures.started(proposal); // an exception would leak the count
+        if (pauses.get() > 0) {
+            return CompletableFuture.failedFuture(
+                    RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER));
+        }
+        return Futures.started(proposal); // an exception would leak the count
     }
 
     synchronized CompletableFuture<Void> pause() {

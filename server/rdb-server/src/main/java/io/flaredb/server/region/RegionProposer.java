@@ -37,7 +37,10 @@ public final class RegionProposer {
     }
 
     CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return pendingProposals.add(() -> barrier.submit(entry, () -> append(region.state(), entry)), () -> {}, applied -> applied);
+        return pendingProposals.add(
+                () -> barrier.submit(entry, () -> append(region.state(), entry)),
+                () -> {},
+                applied -> applied);
     }
 
     /**

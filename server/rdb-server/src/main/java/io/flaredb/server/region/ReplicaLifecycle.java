@@ -101,10 +101,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
 
         @Override
         protected void begin() {
-            enter(
-                    State.QUEUED,
-                    Futures.settled(lastChange),
-                    () -> destroy(checks.get()));
+            enter(State.QUEUED, Futures.settled(lastChange), () -> destroy(checks.get()));
         }
 
         private void destroy(Plan plan) {

@@ -255,11 +255,18 @@ public final class KvHandler {
     public <Q, R> CompletableFuture<R> executeAsNode(
             KvMethod<Q, R> method, Q request, Executor writeExecutor) {
         CompletableFuture<R> outcome = new CompletableFuture<>();
-        Consumer<R> onResponse = response -> { RegionError error = method.regionError(response);
-Futures.complete(outcome, response, error == null ? null : new RegionException(error)); };
-Consumer<RequestFailure> onFailure = failure -> outcome.completeExceptionally(new IllegalStateException(failure.message(), failure.cause()));
-var context = new NodeContext(CallerIdentity.NODE, writeExecutor);
-execute(method, request, context, Responder.of(onResponse, onFailure));
+        Consumer<R> onResponse =
+                response -> {
+                    RegionError error = method.regionError(response);
+                    Futures.complete(
+                            outcome, response, error == null ? null : new RegionException(error));
+                };
+        Consumer<RequestFailure> onFailure =
+                failure ->
+                        outcome.completeExceptionally(
+                                new IllegalStateException(failure.message(), failure.cause()));
+        var context = new NodeContext(CallerIdentity.NODE, writeExecutor);
+        execute(method, request, context, Responder.of(onResponse, onFailure));
         return outcome;
     }
 
@@ -292,7 +299,15 @@ execute(method, request, context, Responder.of(onResponse, onFailure));
                 request,
                 attempts,
                 localAttempt(method.context(request), operation, inFlight.withContext(attempts)),
-                Responder.of(response -> { ended.set(true); inFlight.succeed(response); }, failure -> { ended.set(true); inFlight.fail(failure); }));
+                Responder.of(
+                        response -> {
+                            ended.set(true);
+                            inFlight.succeed(response);
+                        },
+                        failure -> {
+                            ended.set(true);
+                            inFlight.fail(failure);
+                        }));
     }
 
     /** Returns null unless this store leads a region that can serve the whole operation. */
@@ -325,8 +340,11 @@ execute(method, request, context, Responder.of(onResponse, onFailure));
             @Override
             public CompletableFuture<R> start(@Nullable RequestId assignedId) {
                 CompletableFuture<R> outcome = new CompletableFuture<>();
-Consumer<RequestFailure> onFailure = failure -> outcome.completeExceptionally(localError(request.method(), failure));
-Responder<R> responder = Responder.of(outcome::complete, onFailure);
+                Consumer<RequestFailure> onFailure =
+                        failure ->
+                                outcome.completeExceptionally(
+                                        localError(request.method(), failure));
+                Responder<R> responder = Responder.of(outcome::complete, onFailure);
                 executeInRegion(
                         target,
                         assignedId == null ? operation : operation.withId(assignedId),
@@ -342,7 +360,19 @@ Responder<R> responder = Responder.of(outcome::complete, onFailure);
     }
 
     /** Reports an outcome as {@link ClusterClient.LocalAttempt#start} specifies. */
-private static Throwable localError(KvMethod<?, ?> method, RequestFailure failure) {
-boolean isFinal = switch (failure.code()) { case INVALID_ARGUMENT, UNAUTHENTICATED, PERMISSION_DENIED, FAILED_PRECONDITION -> true; case DATA_LOSS -> method.kind() == KvMethod.Kind.READ; default -> false; };
-return isFinal ? Objects.requireNonNull(failure.cause()) : new OutcomeUnknownException(failure.message(), failure.cause(), null); }
+    private static Throwable localError(KvMethod<?, ?> method, RequestFailure failure) {
+        boolean isFinal =
+                switch (failure.code()) {
+                    case INVALID_ARGUMENT,
+                            UNAUTHENTICATED,
+                            PERMISSION_DENIED,
+                            FAILED_PRECONDITION ->
+                            true;
+                    case DATA_LOSS -> method.kind() == KvMethod.Kind.READ;
+                    default -> false;
+                };
+        return isFinal
+                ? Objects.requireNonNull(failure.cause())
+                : new OutcomeUnknownException(failure.message(), failure.cause(), null);
+    }
 }

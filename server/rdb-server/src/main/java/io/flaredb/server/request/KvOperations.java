@@ -277,7 +277,9 @@ final class KvOperations {
 
     private KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
-        return new Write<>(KeyAccess.READ_WRITE, new Command.CasIncrement(
+        return new Write<>(
+                KeyAccess.READ_WRITE,
+                new Command.CasIncrement(
                         key,
                         request.getDelta(),
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),

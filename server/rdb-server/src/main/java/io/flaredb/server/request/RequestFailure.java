@@ -1,7 +1,7 @@
 package io.flaredb.server.request;
 
-import com.google.common.collect.ImmutableMap;
 import com.google.common.base.Throwables;
+import com.google.common.collect.ImmutableMap;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.StoreNotWritableException;
@@ -36,17 +36,19 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
     private static final Logger log = LoggerFactory.getLogger(RequestFailure.class);
     private static final LogRateLimiter READ_FAILURE_LOG = new LogRateLimiter();
 
-/** The codes of the exceptions that are no fault of the store, or that it reports elsewhere. */
-private static final ImmutableMap<Class<?>, Code> EXPECTED = ImmutableMap.<Class<?>, Code>builder()
-.put(IllegalArgumentException.class, Code.INVALID_ARGUMENT)
-.put(ChangeRejectedException.class, Code.FAILED_PRECONDITION)
-// A configuration change calls PD only before it starts.
-.put(PdException.class, Code.FAILED_PRECONDITION)
-.put(ChangeFailedException.class, Code.UNAVAILABLE)
-.put(ConsistencyCheckException.class, Code.UNAVAILABLE)
-.put(RaftOutcomeUnknownException.class, Code.UNKNOWN)
-.put(WriteFailedException.class, Code.UNKNOWN)
-.put(DataCorruptionException.class, Code.DATA_LOSS).buildOrThrow();
+    /** The codes of the exceptions that are no fault of the store, or that it reports elsewhere. */
+    private static final ImmutableMap<Class<?>, Code> EXPECTED =
+            ImmutableMap.<Class<?>, Code>builder()
+                    .put(IllegalArgumentException.class, Code.INVALID_ARGUMENT)
+                    .put(ChangeRejectedException.class, Code.FAILED_PRECONDITION)
+                    // A configuration change calls PD only before it starts.
+                    .put(PdException.class, Code.FAILED_PRECONDITION)
+                    .put(ChangeFailedException.class, Code.UNAVAILABLE)
+                    .put(ConsistencyCheckException.class, Code.UNAVAILABLE)
+                    .put(RaftOutcomeUnknownException.class, Code.UNKNOWN)
+                    .put(WriteFailedException.class, Code.UNKNOWN)
+                    .put(DataCorruptionException.class, Code.DATA_LOSS)
+                    .buildOrThrow();
 
     /** The kind of failure. Each constant is named after the corresponding gRPC status code. */
     public enum Code {
@@ -122,15 +124,25 @@ private static final ImmutableMap<Class<?>, Code> EXPECTED = ImmutableMap.<Class
     /** Classifies an exception that is not a region error, and logs it if it is unexpected. */
     public static RequestFailure of(Throwable exception) {
         Throwable cause = Futures.unwrap(exception);
-        return new RequestFailure(codeOf(cause), messageOf(cause), cause); }
+        return new RequestFailure(codeOf(cause), messageOf(cause), cause);
+    }
 
-private static Code codeOf(Throwable cause) {
-if (cause instanceof RequestDeniedException denied) { return denied.code(); }
-for (var expected : EXPECTED.entrySet()) { if (expected.getKey().isInstance(cause)) { return expected.getValue(); } }
-if (!(cause instanceof ReadFailedException)) { log.error("request failed unexpectedly", cause); }
-else if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
-log.error("read failed", cause); }
-return Code.INTERNAL; }
+    private static Code codeOf(Throwable cause) {
+        if (cause instanceof RequestDeniedException denied) {
+            return denied.code();
+        }
+        for (var expected : EXPECTED.entrySet()) {
+            if (expected.getKey().isInstance(cause)) {
+                return expected.getValue();
+            }
+        }
+        if (!(cause instanceof ReadFailedException)) {
+            log.error("request failed unexpectedly", cause);
+        } else if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
+            log.error("read failed", cause);
+        }
+        return Code.INTERNAL;
+    }
 
     private static String messageOf(Throwable cause) {
         return cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();

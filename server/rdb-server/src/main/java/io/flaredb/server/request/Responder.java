@@ -1,7 +1,7 @@
 package io.flaredb.server.request;
 
-import java.util.function.Consumer;
 import java.time.Duration;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,9 +22,18 @@ public interface Responder<R> {
         return null;
     }
 
-/** Returns a responder that passes the outcome to one of two callbacks. */
-static <R> Responder<R> of(Consumer<R> onResponse, Consumer<RequestFailure> onFailure) { return new Responder<>() {
-@Override public void respond(R response) { onResponse.accept(response); }
+    /** Returns a responder that passes the outcome to one of two callbacks. */
+    static <R> Responder<R> of(Consumer<R> onResponse, Consumer<RequestFailure> onFailure) {
+        return new Responder<>() {
+            @Override
+            public void respond(R response) {
+                onResponse.accept(response);
+            }
 
-@Override public void fail(RequestFailure failure) { onFailure.accept(failure); } }; }
+            @Override
+            public void fail(RequestFailure failure) {
+                onFailure.accept(failure);
+            }
+        };
+    }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.server.request;
 
-import io.flaredb.net.flow.Futures;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.RejectionReason;
@@ -8,6 +7,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CommitRequest;
@@ -151,7 +151,8 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 regionOf(request.getKey()),
                 RequestId.getDefaultInstance(),
                 writer ->
-                        Futures.thenReturn(writer.write(finish), TxnFinishResponse.getDefaultInstance()));
+                        Futures.thenReturn(
+                                writer.write(finish), TxnFinishResponse.getDefaultInstance()));
     }
 
     private KvOperation<TxnStatusResponse> status(TxnStatusRequest request) {

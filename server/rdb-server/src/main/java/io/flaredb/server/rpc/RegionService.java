@@ -103,8 +103,9 @@ public final class RegionService extends FlareRegionImplBase {
                 error -> TransferLeaderResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    return Futures.thenReturn(confChanges
-                            .transferLeader(region, request.getStoreId()), TransferLeaderResponse.getDefaultInstance());
+                    return Futures.thenReturn(
+                            confChanges.transferLeader(region, request.getStoreId()),
+                            TransferLeaderResponse.getDefaultInstance());
                 });
     }
 
@@ -335,7 +336,9 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 null,
                 () ->
-                        Futures.thenReturn(verifier.remove(request.getRegion(), request.getPeer()), DestroyReplicaResponse.getDefaultInstance()));
+                        Futures.thenReturn(
+                                verifier.remove(request.getRegion(), request.getPeer()),
+                                DestroyReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -371,16 +374,18 @@ public final class RegionService extends FlareRegionImplBase {
             @Nullable Function<RegionError, R> errorResponse,
             Supplier<CompletableFuture<R>> operation) {
         if (request.getSerializedSize() > MAX_REQUEST_BYTES) {
-            GrpcStatuses.reject(out, Status.INVALID_ARGUMENT, 
-                                    "request is %d bytes; the maximum is %d"
-                                            .formatted(
-                                                    request.getSerializedSize(), MAX_REQUEST_BYTES));
+            GrpcStatuses.reject(
+                    out,
+                    Status.INVALID_ARGUMENT,
+                    "request is %d bytes; the maximum is %d"
+                            .formatted(request.getSerializedSize(), MAX_REQUEST_BYTES));
             return;
         }
         if (!calls.tryAcquire()) {
-            GrpcStatuses.reject(out, Status.RESOURCE_EXHAUSTED, 
-                                    MAX_CALLS
-                                            + " administrative calls are already in flight; retry later");
+            GrpcStatuses.reject(
+                    out,
+                    Status.RESOURCE_EXHAUSTED,
+                    MAX_CALLS + " administrative calls are already in flight; retry later");
             return;
         }
         Futures.started(
@@ -407,7 +412,8 @@ public final class RegionService extends FlareRegionImplBase {
         if (error == null) {
             out.onError(GrpcStatuses.of(RequestFailure.of(failure)).asRuntimeException());
         } else if (errorResponse == null) {
-            GrpcStatuses.reject(out, Status.INVALID_ARGUMENT, "the store rejected the request: " + error);
+            GrpcStatuses.reject(
+                    out, Status.INVALID_ARGUMENT, "the store rejected the request: " + error);
         } else {
             out.onNext(errorResponse.apply(error));
             out.onCompleted();

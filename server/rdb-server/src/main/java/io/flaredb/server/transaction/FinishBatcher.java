@@ -1,9 +1,9 @@
 package io.flaredb.server.transaction;
 
-import io.flaredb.net.flow.Futures;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -49,7 +49,7 @@ final class FinishBatcher {
             isScheduled = true;
         }
         var flushed = due.computeIfAbsent(table, unused -> new CompletableFuture<>());
-return Futures.after(flushed, proposal);
+        return Futures.after(flushed, proposal);
     }
 
     void flush(TransactionTable table) {

@@ -262,10 +262,16 @@ public final class TransactionCoordinator implements AutoCloseable {
                 });
     }
 
-private Counter counterOf(@Nullable CommandResult result) {
-if (result instanceof CommandResult.Committed || result instanceof CommandResult.BatchSwapped) { return committed; }
-boolean isConflict = result instanceof CommandResult.Aborted || result instanceof CommandResult.BatchConflict;
-return isConflict ? conflicts : failed; }
+    private Counter counterOf(@Nullable CommandResult result) {
+        if (result instanceof CommandResult.Committed
+                || result instanceof CommandResult.BatchSwapped) {
+            return committed;
+        }
+        boolean isConflict =
+                result instanceof CommandResult.Aborted
+                        || result instanceof CommandResult.BatchConflict;
+        return isConflict ? conflicts : failed;
+    }
 
     /** Prepares a part for the coordinator in another region. */
     public CompletableFuture<TxnPrepareResponse> prepare(

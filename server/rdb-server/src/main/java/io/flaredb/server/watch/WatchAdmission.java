@@ -9,8 +9,6 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestDeniedException;
 import io.grpc.Status;
-import java.util.HashMap;
-import java.util.Map;
 
 /**
  * Decides whether a caller may watch a range, from its permissions and from the limits on the

@@ -147,7 +147,8 @@ public final class WatchHandler implements AutoCloseable {
         }
         admission.acquire(subscription.caller(), subscription.range());
         var marked = CompletableFuture.completedFuture(peer).thenCompose(this::markWatched);
-CompletableFuture<?> readable = Futures.after(marked, () -> peer.readIndex(Consistency.READ_INDEX));
+        CompletableFuture<?> readable =
+                Futures.after(marked, () -> peer.readIndex(Consistency.READ_INDEX));
         // A commit can be acknowledged before this region has applied it.
         Supplier<CompletableFuture<?>> awaitCommits =
                 () ->
@@ -190,16 +191,27 @@ CompletableFuture<?> readable = Futures.after(marked, () -> peer.readIndex(Consi
                     "the range from %s to %s is empty; start_key must be below end_key"
                             .formatted(range.startInclusive(), range.endExclusive()));
         }
-WatchPosition position = request.hasPosition() ? request.getPosition() : null;
-Bytes scanKey = null;
-if (position == null) { scanKey = request.getInitialState() ? range.startInclusive() : null; }
-else if (position.hasScanKey()) {
-Bytes reached = bound("scan_key", position.getScanKey());
-if (reached.compareTo(range.startInclusive()) <= 0) {
-scanKey = range.startInclusive();
-position = null; // the client has no key yet, so it needs no history
-} else if (range.contains(reached)) { scanKey = reached; } }
-return new Subscription(caller, range, scanKey, position, request.getInfrequentProgress(), request.getSync()); }
+        WatchPosition position = request.hasPosition() ? request.getPosition() : null;
+        Bytes scanKey = null;
+        if (position == null) {
+            scanKey = request.getInitialState() ? range.startInclusive() : null;
+        } else if (position.hasScanKey()) {
+            Bytes reached = bound("scan_key", position.getScanKey());
+            if (reached.compareTo(range.startInclusive()) <= 0) {
+                scanKey = range.startInclusive();
+                position = null; // the client has no key yet, so it needs no history
+            } else if (range.contains(reached)) {
+                scanKey = reached;
+            }
+        }
+        return new Subscription(
+                caller,
+                range,
+                scanKey,
+                position,
+                request.getInfrequentProgress(),
+                request.getSync());
+    }
 
     /**
      * Returns the range of a watch request, or throws IllegalArgumentException if it is too long.

@@ -89,23 +89,24 @@ class RegionStateMachineTest {
     }
 
     private RegionStateMachine machine() {
-        return new RegionStateMachine(new RegionStateMachine.Replica(
-                engine,
-                new KvStateMachine(
-                        engine.replicas(),
-                        REGION,
-                        new RegionBounds(1, KeyRange.ALL),
-                        null,
-                        new SessionCache(HeapBudget.SESSION_CACHE.bytes())),
-                new EmptyDescriptorHolder(),
-                checks,
-                new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),
-                clock,
-                new SnapshotPins(engine, REGION, clock),
-                gate,
-                List::of,
-                new NoNeighbors(),
-                () -> {}));
+        return new RegionStateMachine(
+                new RegionStateMachine.Replica(
+                        engine,
+                        new KvStateMachine(
+                                engine.replicas(),
+                                REGION,
+                                new RegionBounds(1, KeyRange.ALL),
+                                null,
+                                new SessionCache(HeapBudget.SESSION_CACHE.bytes())),
+                        new EmptyDescriptorHolder(),
+                        checks,
+                        new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),
+                        clock,
+                        new SnapshotPins(engine, REGION, clock),
+                        gate,
+                        List::of,
+                        new NoNeighbors(),
+                        () -> {}));
     }
 
     @AfterEach

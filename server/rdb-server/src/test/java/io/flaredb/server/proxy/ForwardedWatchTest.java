@@ -12,7 +12,6 @@ import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
@@ -78,13 +77,10 @@ class ForwardedWatchTest {
                     new WatchProxy(
                             cluster, WatchLimits.DEFAULT, node.watches(), RequestFailure::of);
             try {
-                new ForwardedWatch(
-                                proxy,
-                                
-                                CallerIdentity.ANONYMOUS,
-                                new RecordingCall())
+                new ForwardedWatch(proxy, CallerIdentity.ANONYMOUS, new RecordingCall())
                         .start(WatchRequest.newBuilder().setCursor(CURSOR.toString()).build());
-                proxy.timer.after(TimeUnit.SECONDS.toNanos(1), () -> consumer.thenAccept(afterFirstTick));
+                proxy.timer.after(
+                        TimeUnit.SECONDS.toNanos(1), () -> consumer.thenAccept(afterFirstTick));
                 return firstResponse.orTimeout(30, TimeUnit.SECONDS).join();
             } finally {
                 proxy.close();
