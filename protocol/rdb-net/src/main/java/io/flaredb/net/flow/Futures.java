@@ -124,12 +124,16 @@ public final class Futures {
     }
 
     /** Replaces the result of a future, and keeps its failure. */
-public static <T> CompletableFuture<T> thenReturn(CompletableFuture<?> future, T value) { return future.thenApply(result -> value); }
+    public static <T> CompletableFuture<T> thenReturn(CompletableFuture<?> future, T value) {
+        return future.thenApply(result -> value);
+    }
 
-/** Returns a future that succeeds when the given one completes in any way. */
-public static CompletableFuture<Boolean> settled(CompletableFuture<?> future) { return future.handle((result, error) -> true); }
+    /** Returns a future that succeeds when the given one completes in any way. */
+    public static CompletableFuture<Boolean> settled(CompletableFuture<?> future) {
+        return future.handle((result, error) -> true);
+    }
 
-/** Passes a future's failure, or null after a success, to an action. */
+    /** Passes a future's failure, or null after a success, to an action. */
     public static <T extends @Nullable Object> CompletableFuture<T> whenEnded(
             CompletableFuture<T> future, Consumer<@Nullable Throwable> action) {
         return future.whenComplete((result, error) -> action.accept(error));
