@@ -1,6 +1,8 @@
 package io.flaredb.net.flow;
 
+import java.util.ArrayList;
 import java.util.Collection;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
@@ -69,8 +71,13 @@ public final class Futures {
     /** Starts a task for each item, and completes after all of them. */
     public static <T> CompletableFuture<Void> forEach(
             Collection<T> items, Function<T, CompletableFuture<?>> task) {
-        return CompletableFuture.allOf(
-                items.stream().map(task).toArray(CompletableFuture<?>[]::new));
+        // A sized stream fails if a concurrent collection changes meanwhile, and an iterator does
+        // not.
+        List<CompletableFuture<?>> started = new ArrayList<>();
+        for (T item : items) {
+            started.add(task.apply(item));
+        }
+        return CompletableFuture.allOf(started.toArray(CompletableFuture<?>[]::new));
     }
 
     /**

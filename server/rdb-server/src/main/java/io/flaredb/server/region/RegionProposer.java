@@ -17,7 +17,7 @@ public final class RegionProposer {
     private final ProposalBatcher<LeaderTenure> proposals;
     // Separate, so that renewals overtake queued writes.
     private final ProposalBatcher<LeaderTenure> renewals;
-    private final InFlightWrites inFlightWrites = new InFlightWrites();
+
     private final WriteBarrier barrier = new WriteBarrier();
     private final PendingProposals pendingProposals;
     private volatile boolean drainingTransactions;
@@ -49,7 +49,6 @@ public final class RegionProposer {
      * @param sizeBytes the {@linkplain RaftCommandCodec#sizeOf encoded size} of the command
      * @param tenure the one in which the command was validated
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
-     * @param gate not used for the retry of a write that is in flight
      * @param onComplete always runs, before the returned future completes
      * @param toResult converts the apply result; an exception fails the future
      */
@@ -75,8 +74,7 @@ public final class RegionProposer {
         return pendingProposals.add(
                 () -> {
                     region.checkNotFrozen();
-                    return inFlightWrites.proposeOrJoin(
-                            entry, sizeBytes, () -> gate.submit(proposal));
+                    return gate.submit(proposal);
                 },
                 onComplete,
                 toResult);

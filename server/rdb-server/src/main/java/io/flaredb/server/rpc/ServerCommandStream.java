@@ -88,7 +88,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private long bufferedByGrpcBytes; // passed to gRPC, but still counted as unsent
     private boolean messageRequested;
     private int commandsInTurn;
-    private final SenderClock senderClock = new SenderClock();
+
     private @Nullable Ticket waiting;
     private boolean shuttingDown;
 
@@ -184,36 +184,32 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private void admit(BatchCommandsRequest message, AdmissionControl.Entrance entrance) {
         long now = entrance.nanoTime();
-        long arrivalNanos = senderClock.arrivalNanos(message.getSentMs(), now);
+
         long timeoutNanos = 0;
         for (BatchCommand command : message.getCommandsList()) {
             timeoutNanos = Math.max(timeoutNanos, timeoutNanosOf(command));
         }
-        if (now - arrivalNanos > InboundCall.maxWaitNanos(timeoutNanos)) {
-            dispatchInTime(message, entrance, null, 0, 0);
-            return;
-        }
+
         Ticket ticket =
                 entrance.newTicket(
                         message.getCommandsCount(),
-                        timeoutNanos - (now - arrivalNanos),
+                        timeoutNanos,
                         isAdmitted -> {
                             Ticket decided = waiting;
                             waiting = null;
                             if (!closed) {
                                 entrance.inbound().releaseDelivered();
-                                senderClock.onWaited(entrance.nanoTime());
+
                                 dispatchInTime(
                                         message,
                                         entrance,
                                         isAdmitted ? decided : null,
-                                        now - arrivalNanos,
                                         entrance.nanoTime() - now);
                                 requestNextMessage();
                             }
                         });
         if (ticket.tryStart()) {
-            dispatchInTime(message, entrance, ticket, now - arrivalNanos, 0);
+            dispatchInTime(message, entrance, ticket, 0);
         } else {
             waiting = ticket;
             entrance.inbound().retainDelivered();
@@ -231,14 +227,11 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             BatchCommandsRequest message,
             AdmissionControl.Entrance entrance,
             @Nullable Ticket ticket,
-            long bufferedNanos,
             long queuedNanos) {
         for (BatchCommand command : message.getCommandsList()) {
             boolean isLate =
                     ticket == null
-                            || queuedNanos
-                                    > InboundCall.maxWaitNanos(
-                                            timeoutNanosOf(command) - bufferedNanos);
+                            || queuedNanos > InboundCall.maxWaitNanos(timeoutNanosOf(command));
             if (isLate) {
                 entrance.errors().reject(RejectionReason.ADMISSION_QUEUE);
             }

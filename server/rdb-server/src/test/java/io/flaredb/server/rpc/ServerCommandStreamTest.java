@@ -41,6 +41,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -55,10 +56,10 @@ class ServerCommandStreamTest {
     private static final ByteString VALUE = ByteString.copyFromUtf8("value");
     private static final ByteString LATE_KEY = ByteString.copyFromUtf8("late");
     private static final int BULK_COMMANDS = 1_000;
-    private static final long NOW_MS = TimeUnit.HOURS.toMillis(2); // on the client's clock
 
     @TempDir Path dataDir;
     private final MeterRegistry metrics = new SimpleMeterRegistry();
+    private final AtomicLong nanos = new AtomicLong();
     private GrpcStoreFixture store;
     private RegionContext context;
 
@@ -68,7 +69,7 @@ class ServerCommandStreamTest {
         // expires a command.
         ServerEnvironment environment =
                 ServerEnvironment.DEFAULT
-                        .withClock(new TimeSource(System::currentTimeMillis, () -> 0))
+                        .withClock(new TimeSource(System::currentTimeMillis, nanos::get))
                         .withMeterRegistry(metrics);
         store =
                 new GrpcStoreFixture(
@@ -392,48 +393,34 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void commandThatHasExpiredBehindABacklogHasNoEffect() throws Exception {
+    void commandThatExpiresWhileItWaitsForAdmissionHasNoEffect() throws Exception {
         Stream stream = new Stream(false);
-        WriteBarrier.Hold hold =
-                store.node().regions().iterator().next().proposer().barrier().newHold();
-        hold.pauseWrites();
+        WriteBarrier.Hold hold = pauseWrites();
         stream.out.onNext(bulk(0)); // exceeds the admission limit until the hold ends
-        stream.out.onNext(bulk(BULK_COMMANDS));
-        stream.out.onNext(putSentAnHourAgo(2 * BULK_COMMANDS));
+        stream.send(put(BULK_COMMANDS, LATE_KEY, VALUE).setTimeoutMs(100));
         await().atMost(TestStores.DEADLINE)
                 .until(() -> metrics.get("flaredb.admission.queued").gauge().value() == 1);
 
+        nanos.set(TimeUnit.MILLISECONDS.toNanos(100));
         hold.end();
 
-        BatchResponse late = of(2 * BULK_COMMANDS, stream.take(2 * BULK_COMMANDS + 1));
-        assertThat(late.getRawPut().getRegionError().hasServerIsBusy()).isTrue();
+        BatchResponse late = of(BULK_COMMANDS, stream.take(BULK_COMMANDS + 1));
+        assertThat(late.getRawPut().getRegionError().getServerIsBusy().getReason())
+                .isEqualTo("admission_queue");
         assertThat(stream.call(get(1, LATE_KEY)).getRawGet().hasValue()).isFalse();
     }
 
-    /** Without a backlog, the message cannot have waited here, so the client's clock has jumped. */
-    @Test
-    void commandWithAnOldSendTimeRunsIfTheStreamHasNoBacklog() throws Exception {
-        Stream stream = new Stream(false);
-        stream.out.onNext(bulk(0));
-        stream.take(BULK_COMMANDS);
-
-        stream.out.onNext(putSentAnHourAgo(1));
-
-        assertThat(of(1, stream.take(1)).getRawPut().hasRegionError()).isFalse();
-        assertThat(stream.call(get(2, LATE_KEY)).getRawGet().getValue()).isEqualTo(VALUE);
+    private WriteBarrier.Hold pauseWrites() {
+        WriteBarrier.Hold hold =
+                store.node().regions().iterator().next().proposer().barrier().newHold();
+        hold.pauseWrites();
+        return hold;
     }
 
     private BatchCommandsRequest bulk(int firstId) {
-        var message = BatchCommandsRequest.newBuilder().setSentMs(NOW_MS);
+        var message = BatchCommandsRequest.newBuilder();
         IntStream.range(firstId, firstId + BULK_COMMANDS)
                 .forEach(id -> message.addCommands(put(id, KEY, VALUE)));
         return message.build();
-    }
-
-    private BatchCommandsRequest putSentAnHourAgo(long id) {
-        return BatchCommandsRequest.newBuilder()
-                .setSentMs(NOW_MS - TimeUnit.HOURS.toMillis(1))
-                .addCommands(put(id, LATE_KEY, VALUE).setTimeoutMs(5_000))
-                .build();
     }
 }

@@ -53,8 +53,6 @@ final class RemoteWatchTransport implements WatchTransport {
 
     private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    private static final int MAX_OPENING_PER_REGION = 128;
-
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
             new StoreMethod<>(FlareWatchGrpc.getWatchRegionMethod(), StoreMethod.Effect.NONE);
 
@@ -63,7 +61,6 @@ final class RemoteWatchTransport implements WatchTransport {
     private final StoreRpcClient stores;
     private final RetryLoop retry;
     private final Timer timer;
-    private final WatchOpenLimiter limiter;
 
     // The open streams, by the address of their store.
     private final SetMultimap<HostAndPort, OpenStream> frequent = newStreamMap();
@@ -80,7 +77,6 @@ final class RemoteWatchTransport implements WatchTransport {
         this.stores = stores;
         this.retry = retry;
         this.timer = timer;
-        this.limiter = new WatchOpenLimiter(MAX_OPENING_PER_REGION, timer);
     }
 
     private static SetMultimap<HostAndPort, OpenStream> newStreamMap() {
@@ -89,19 +85,6 @@ final class RemoteWatchTransport implements WatchTransport {
 
     @Override
     public CompletableFuture<RegionStream> open(
-            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
-        // The retry loop would take a cached route for the end of an outage.
-        Route cached = locator.findCached(key);
-        CompletableFuture<Route> found =
-                cached != null
-                        ? CompletableFuture.completedFuture(cached)
-                        : retry.run(deadline, () -> locator.find(key, deadline));
-        return found.thenCompose(route ->
-                limiter.open(
-                        route.regionId(), deadline, () -> openWithRetries(key, request, deadline)));
-    }
-
-    private CompletableFuture<RegionStream> openWithRetries(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
         RetryState state = new RetryState(deadline);
         return retry.run(

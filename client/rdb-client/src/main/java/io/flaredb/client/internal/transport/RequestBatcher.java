@@ -70,7 +70,7 @@ public final class RequestBatcher {
     private final LivenessProbe liveness;
     private final UnaryOperator<Status> checkDenial;
     private final Runnable drain = this::drain;
-    private final long createdNanos = System.nanoTime();
+
     private final AtomicLong ids = new AtomicLong();
 
     private final Queue<PendingRequest<?, ?>> arrived =
@@ -210,9 +210,7 @@ public final class RequestBatcher {
         int half = (waiting.size() + stream.inFlightCount()) / 2;
         int batchLimit = Math.min(Math.max(half, MIN_BATCH_LIMIT), MAX_MESSAGE_COMMANDS);
         long now = System.nanoTime();
-        BatchCommandsRequest.Builder message =
-                BatchCommandsRequest.newBuilder()
-                        .setSentMs(1 + TimeUnit.NANOSECONDS.toMillis(now - createdNanos));
+        BatchCommandsRequest.Builder message = BatchCommandsRequest.newBuilder();
         int bytes = 0;
         while (!waiting.isEmpty() && message.getCommandsCount() < batchLimit) {
             PendingRequest<?, ?> next = waiting.element();

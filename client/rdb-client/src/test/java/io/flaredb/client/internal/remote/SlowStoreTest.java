@@ -157,7 +157,7 @@ class SlowStoreTest extends ReplicatedFixture {
         deadlines.hedge();
         Bytes value = Bytes.wrap(new byte[CongestionWindow.MIN_REQUEST_BYTES / 2]);
         var unused = db.raw().async().put(KEY, value);
-        assertThat(first.join().getSentMs()).isPositive();
+
         assertThat(first.join().getCommands(0).getTimeoutMs()).isBetween(1, 5_000);
 
         int count = (4 << 20) / value.size(); // more than the stream's buffers hold
