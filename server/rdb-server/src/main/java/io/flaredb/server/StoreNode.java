@@ -120,7 +120,6 @@ public final class StoreNode implements AutoCloseable {
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.engine = engine;
-
         this.options = options;
         this.onFatal = onFatal;
         this.scheduler = options.environment().scheduler();

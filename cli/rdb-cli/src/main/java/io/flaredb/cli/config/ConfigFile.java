@@ -81,7 +81,6 @@ final class ConfigFile {
         } catch (CharacterCodingException e) {
             throw invalid("the file is not valid UTF-8");
         } catch (IOException e) {
-
             throw new CommandException(
                     ExitCode.USAGE,
                     "cannot read the configuration file " + path + ": " + Diagnostics.reason(e));

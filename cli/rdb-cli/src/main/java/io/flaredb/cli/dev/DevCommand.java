@@ -190,7 +190,7 @@ public final class DevCommand extends DaemonCommand {
                 addresses.add(pdAddress != null ? pdAddress(given) : given, nodes);
             }
         } catch (IllegalArgumentException e) {
-            throw new UsageException(e.getMessage(), e);
+            throw new UsageException(String.valueOf(e.getMessage()), e);
         }
         return addresses.all();
     }

@@ -85,7 +85,6 @@ public final class EtcdCommand extends CommandGroup {
 
         private static void print(
                 EtcdImporter.Summary summary, Namespace namespace, Output output) {
-
             output.line(
                     "imported and verified revision %d into the %s: %d keys, %s, %d leases, %d users, %d roles; authentication is %s"
                             .formatted(

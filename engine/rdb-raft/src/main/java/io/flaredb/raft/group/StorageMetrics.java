@@ -39,7 +39,6 @@ final class StorageMetrics {
                 () -> (double) replicas.logSizeBytes());
 
         for (RocksStatistic statistic : RocksStatistic.values()) {
-
             metrics.gauge(
                     statistic.metricName(),
                     statistic.description(),

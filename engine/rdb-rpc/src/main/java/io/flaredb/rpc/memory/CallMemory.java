@@ -50,8 +50,6 @@ final class CallMemory implements InboundCall {
 
     static final String RETRY_DELAY_MILLIS = "20";
 
-    private static final Throwable COUNTED = new RejectedExecutionException();
-
     record Limits(
             FairMemoryPool calls,
             FairMemoryPool messages,
@@ -64,7 +62,9 @@ final class CallMemory implements InboundCall {
         Status reject(RejectionReason reason) {
             onRejection.accept(reason);
             // The cause tells the service's port that the rejection has been counted.
-            return Status.RESOURCE_EXHAUSTED.withDescription(describe(reason)).withCause(COUNTED);
+            return Status.RESOURCE_EXHAUSTED
+                    .withDescription(describe(reason))
+                    .withCause(new RejectedExecutionException(reason.label()));
         }
 
         private String describe(RejectionReason reason) {

@@ -17,7 +17,6 @@ import org.rocksdb.Priority;
  */
 final class RocksLogOptions implements AutoCloseable {
     private static final long KIB = 1024;
-    private static final long MIB = 1024 * KIB;
 
     /** With four or more memtables, RocksDB throttles writes before it stops them. */
     private static final int MEMTABLES = 3;

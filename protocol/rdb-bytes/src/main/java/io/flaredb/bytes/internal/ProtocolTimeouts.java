@@ -13,5 +13,11 @@ public final class ProtocolTimeouts {
      */
     public static final Duration POLICY_CONFIRMATION = Duration.ofSeconds(2);
 
+    /**
+     * How long a leader lets a small request wait for a lock or a window. The rejection must arrive
+     * before a client with the default timeout suspects the store and sends a hedged request.
+     */
+    public static final Duration MAX_QUEUE_WAIT = Duration.ofMillis(500);
+
     private ProtocolTimeouts() {}
 }

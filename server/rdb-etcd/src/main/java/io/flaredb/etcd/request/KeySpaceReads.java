@@ -85,7 +85,6 @@ final class KeySpaceReads {
 
     KeySpaceReads(StorageEngine engine, ExtensionCall call, KeySpaceRequest request) {
         this.request = request;
-
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());

@@ -131,31 +131,49 @@ public record EtcdMaintenanceService(
 
     private CompletableFuture<HashKVResponse> hashKv(
             HashKVRequest request, RequestContext context) {
-        return hashFrom(
-                HashPage.newBuilder().setRevision(request.getRevision()), EMPTY_HASH, context);
+        CompletableFuture<HashKVResponse> result = new CompletableFuture<>();
+        hashFrom(
+                HashPage.newBuilder().setRevision(request.getRevision()).build(),
+                EMPTY_HASH,
+                context,
+                result);
+        return result;
     }
 
     /** Uses no chain of futures, whose length would grow with the key space. */
-    private CompletableFuture<HashKVResponse> hashFrom(
-            HashPage.Builder page, int sumBefore, RequestContext context) {
-        return keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
-                .thenCompose(response -> {
+    private void hashFrom(
+            HashPage page,
+            int sumBefore,
+            RequestContext context,
+            CompletableFuture<HashKVResponse> result) {
+        keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
+                .whenComplete((response, error) -> {
+                    if (error != null) {
+                        result.completeExceptionally(error);
+                        return;
+                    }
                     int sum = sumBefore + response.getHash().getSum();
-                    if (page.getRevision() <= 0) {
-                        page.setRevision(response.getRevision());
+                    if (response.getResumeKey().isEmpty()) {
+                        result.complete(
+                                HashKVResponse.newBuilder()
+                                        .setHeader(keySpace.header(response.getRevision()))
+                                        .setHash(sum)
+                                        .setHashRevision(
+                                                page.getRevision() > 0
+                                                        ? page.getRevision()
+                                                        : response.getRevision())
+                                        .setCompactRevision(response.getHash().getCompactRevision())
+                                        .build());
+                    } else {
+                        var next =
+                                page.toBuilder()
+                                        .setStartKey(response.getResumeKey())
+                                        .setVersionBase(response.getHash().getVersionBase());
+                        if (page.getRevision() <= 0) {
+                            next.setRevision(response.getRevision());
+                        }
+                        hashFrom(next.build(), sum, context, result);
                     }
-                    if (!response.getResumeKey().isEmpty()) {
-                        page.setStartKey(response.getResumeKey())
-                                .setVersionBase(response.getHash().getVersionBase());
-                        return hashFrom(page, sum, context);
-                    }
-                    return CompletableFuture.completedFuture(
-                            HashKVResponse.newBuilder()
-                                    .setHeader(keySpace.header(response.getRevision()))
-                                    .setHash(sum)
-                                    .setHashRevision(page.getRevision())
-                                    .setCompactRevision(response.getHash().getCompactRevision())
-                                    .build());
                 });
     }
 }

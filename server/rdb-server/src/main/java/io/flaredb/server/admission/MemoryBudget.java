@@ -27,6 +27,12 @@ public final class MemoryBudget {
     /** The approximate overhead of a request: its call state, futures and queue nodes. */
     public static final int REQUEST_OVERHEAD_BYTES = 2_048;
 
+    /**
+     * Above half, so that two oversized requests do not fit, and below a user's share, so that one
+     * fits beside the user's small ones.
+     */
+    private static final double MAX_REQUEST_SHARE = 0.625;
+
     private record Waiter(
             Reservation reservation, long bytes, CompletableFuture<Reservation> turn) {}
 
@@ -95,8 +101,8 @@ public final class MemoryBudget {
      *
      * <p>The last sixteenth of the budget is for urgent requests, and the one before it for small
      * ones too, so large requests cannot starve small ones, and neither can starve urgent ones. A
-     * request counts as at most a user's share of that limit, so the largest request is served with
-     * any heap.
+     * request counts as at most {@link #MAX_REQUEST_SHARE} of its limit, so the largest one is
+     * served with any heap.
      */
     public @Nullable Reservation tryReserveRequest(
             String user, long requestBytes, boolean isUrgent) {
@@ -104,7 +110,9 @@ public final class MemoryBudget {
                 isUrgent ? 16 : requestBytes < CongestionWindow.MIN_REQUEST_BYTES ? 15 : 14;
         long limitBytes = Math.ceilDiv(maxBytes * sixteenths, 16);
         long bytes =
-                Math.min(requestBytes + REQUEST_OVERHEAD_BYTES, Math.ceilDiv(limitBytes * 5, 8));
+                Math.min(
+                        requestBytes + REQUEST_OVERHEAD_BYTES,
+                        (long) Math.ceil(MAX_REQUEST_SHARE * (double) limitBytes));
         Reservation reservation = new Reservation(user);
         return reservation.tryAdd(bytes, limitBytes) ? reservation : null;
     }

@@ -103,7 +103,6 @@ public final class ReadPool implements AutoCloseable {
     }
 
     private void submit(Task task) {
-
         try {
             synchronized (this) {
                 threads.execute(this::runNext);

@@ -3,6 +3,7 @@ package io.flaredb.server.admission;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
@@ -16,7 +17,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -34,11 +34,8 @@ public final class WriteThrottle implements AutoCloseable {
     /** Pipelines two values of the maximum size, and takes about 4 s at 10 Mbit/s. */
     private static final long MAX_WINDOW_BYTES = 5L << 20;
 
-    /**
-     * A write waits this long, and as long again per MiB. The rejection then arrives before a
-     * client with the default timeout suspects the store and sends a hedged request.
-     */
-    private static final long MAX_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+    /** A write waits this long, and as long again per MiB. */
+    private static final long MAX_WAIT_NANOS = ProtocolTimeouts.MAX_QUEUE_WAIT.toNanos();
 
     /** Longer than any wait. It replaces an absent or later deadline. */
     private static final Duration MAX_TIMEOUT = Duration.ofHours(1);
@@ -91,7 +88,6 @@ public final class WriteThrottle implements AutoCloseable {
                 .acquire(sizeBytes, deadline, maxWaitNanos, timer)
                 .thenCompose(permit -> {
                     if (permit == null) {
-
                         throw RegionErrors.serverIsBusy(RejectionReason.WRITE_THROTTLE);
                     }
                     return startAfter(backpressure.delayNanos(), proposal)

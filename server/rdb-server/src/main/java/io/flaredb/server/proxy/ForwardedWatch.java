@@ -61,9 +61,7 @@ final class ForwardedWatch implements WatchStream {
     private boolean ended;
 
     ForwardedWatch(WatchProxy proxy, CallerIdentity caller, WatchSink<WatchResponse> call) {
-
         this.proxy = proxy;
-
         this.caller = caller;
         this.call = call;
     }

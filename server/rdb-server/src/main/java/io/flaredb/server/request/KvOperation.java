@@ -123,7 +123,6 @@ sealed interface KvOperation<R> {
             ResponseFactory<R> response,
             Scheduling scheduling)
             implements KvOperation<R> {
-
         Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
             this(permission, KeyScope.of(command), command, id, response, Scheduling.IMMEDIATE);
         }

@@ -184,7 +184,6 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private void admit(BatchCommandsRequest message, AdmissionControl.Entrance entrance) {
         long now = entrance.nanoTime();
-
         long timeoutNanos = 0;
         for (BatchCommand command : message.getCommandsList()) {
             timeoutNanos = Math.max(timeoutNanos, timeoutNanosOf(command));
@@ -418,7 +417,6 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private void discardResponses() {
         for (BatchResponse next = responses.poll(); next != null; next = responses.poll()) {
-
             unsent.release(next.getSerializedSize());
         }
     }

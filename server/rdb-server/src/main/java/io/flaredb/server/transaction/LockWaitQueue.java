@@ -3,6 +3,7 @@ package io.flaredb.server.transaction;
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -41,8 +42,7 @@ import org.jspecify.annotations.Nullable;
  * fairness: the state machine enforces the locks. Never blocks. Thread-safe.
  */
 public final class LockWaitQueue {
-    /** Below the default hedge delay of a client. */
-    static final Duration MAX_WAIT = Duration.ofMillis(500);
+    static final Duration MAX_WAIT = ProtocolTimeouts.MAX_QUEUE_WAIT;
 
     private final ScheduledExecutorService thread;
     private final LongSupplier nanoClock;

@@ -75,7 +75,6 @@ final class WatchMessages {
         if (error != null) {
             sink.send(WatchRegionResponse.newBuilder().setRegionError(error).build());
             sink.complete();
-
         } else {
             sink.fail(RequestFailure.of(cause));
         }

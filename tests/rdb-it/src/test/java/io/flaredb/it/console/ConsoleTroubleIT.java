@@ -79,6 +79,8 @@ class ConsoleTroubleIT {
                 browser.awaitPolls(10);
                 browser.awaitText("The cluster is rejecting requests");
                 browser.awaitPattern(CLUSTER_ERRORS, "Rejected\\s*[1-9]");
+                browser.awaitPattern(CLUSTER_ERRORS, "admission_queue\\s*[1-9]");
+                browser.awaitText("The most frequent reason is admission_queue.");
                 browser.screenshot("overload");
             }
         }

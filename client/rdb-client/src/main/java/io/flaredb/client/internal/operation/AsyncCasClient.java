@@ -74,7 +74,6 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
             Executor functionExecutor) {
         super(kv, runner, "cas_scan");
         this.leaderKv = leaderKv;
-
         this.retry = retry;
         this.updates = updates;
         this.functionExecutor = functionExecutor;

@@ -128,7 +128,6 @@ public final class ClusterInfoMapper {
     }
 
     public static PdMemberInfo member(PdMemberStatus status) {
-
         return new PdMemberInfo(
                 status.getMember().getId(),
                 status.getMember().getAddress(),
