@@ -21,7 +21,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
 import io.flaredb.kv.transaction.BlockedException;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.engine.StorageBatch;
 import java.util.function.Function;

@@ -11,7 +11,7 @@ import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;

@@ -11,7 +11,7 @@ import io.flaredb.etcd.service.KeySpaceAccess;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.watch.CatchUpReader;
 import io.flaredb.server.watch.SharedPage;
 import io.flaredb.server.watch.StreamScheduler;

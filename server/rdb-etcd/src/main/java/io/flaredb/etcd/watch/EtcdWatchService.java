@@ -5,7 +5,7 @@ import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.rpc.ServiceDescriptors;
 import io.flaredb.server.rpc.StreamReset;
 import io.grpc.BindableService;

@@ -2,7 +2,7 @@ package io.flaredb.etcd.watch;
 
 import com.google.common.collect.Iterables;
 import io.flaredb.etcd.mvcc.EtcdMemory;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.watch.WatchResources;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;

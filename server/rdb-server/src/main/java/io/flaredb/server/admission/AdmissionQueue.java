@@ -1,6 +1,7 @@
 package io.flaredb.server.admission;
 
 import io.flaredb.rpc.memory.InboundCall;
+import io.flaredb.rpc.memory.MemoryBudget;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashSet;

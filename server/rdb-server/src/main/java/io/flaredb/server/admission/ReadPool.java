@@ -6,6 +6,7 @@ import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;

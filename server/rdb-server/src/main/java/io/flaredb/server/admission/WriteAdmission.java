@@ -8,6 +8,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;

@@ -2,7 +2,7 @@ package io.flaredb.server.proxy;
 
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import org.jspecify.annotations.Nullable;
 
 /**

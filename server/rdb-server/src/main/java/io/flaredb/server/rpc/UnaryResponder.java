@@ -3,7 +3,7 @@ package io.flaredb.server.rpc;
 import com.google.protobuf.MessageLite;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;

@@ -5,7 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
 import java.util.ArrayList;

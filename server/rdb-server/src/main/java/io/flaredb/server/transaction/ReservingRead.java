@@ -1,7 +1,7 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.proto.kv.TransactionPriority;
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 

@@ -1,6 +1,6 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.server.admission.MemoryBudget;
+import io.flaredb.rpc.memory.MemoryBudget;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.SequencedMap;

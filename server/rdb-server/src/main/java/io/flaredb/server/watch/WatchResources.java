@@ -1,7 +1,7 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.server.admission.MemoryBudget;
 
 /** The limits, counters and threads that all watches of a store share. Thread-safe. */
 public record WatchResources(

@@ -3,6 +3,7 @@ package io.flaredb.server.admission;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.common.collect.HashMultiset;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.admission.AdmissionQueue.Ticket;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

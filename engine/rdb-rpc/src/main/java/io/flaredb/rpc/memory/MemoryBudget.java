@@ -1,4 +1,4 @@
-package io.flaredb.server.admission;
+package io.flaredb.rpc.memory;
 
 import com.google.common.primitives.Ints;
 import com.google.protobuf.MessageLite;

@@ -1,4 +1,4 @@
-package io.flaredb.server.admission;
+package io.flaredb.rpc.memory;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
