@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * An immutable snapshot of the placement driver's store and region metadata.
  *
- * <p>Readers need no lock. States share their maps, so nobody may modify them. A change copies only
+ * <p>Readers need no lock. States share their maps, so the maps are read-only. A change copies only
  * the maps that it touches, and the routes share their structure.
  *
  * @param nextStoreId the next store ID to allocate, unsigned

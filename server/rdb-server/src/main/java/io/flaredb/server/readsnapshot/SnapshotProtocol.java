@@ -133,8 +133,8 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
                 locate(
                         updated,
                         (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)));
-        var answered = Futures.after(located, () -> Futures.forEach(sent, each -> each));
-        return Futures.after(answered, () -> update(step, responses, rounds - 1));
+        var received = Futures.after(located, () -> Futures.forEach(sent, each -> each));
+        return Futures.after(received, () -> update(step, responses, rounds - 1));
     }
 
     CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {
