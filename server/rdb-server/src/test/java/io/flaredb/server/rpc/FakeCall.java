@@ -8,6 +8,7 @@ final class FakeCall<R> extends ServerCallStreamObserver<R> {
     Runnable onClose = () -> {};
     Runnable onReady = () -> {};
     boolean ready = true;
+    int requestedMessages;
 
     @Override
     public boolean isCancelled() {
@@ -50,7 +51,9 @@ final class FakeCall<R> extends ServerCallStreamObserver<R> {
     public void disableAutoRequest() {}
 
     @Override
-    public void request(int count) {}
+    public void request(int count) {
+        requestedMessages += count;
+    }
 
     @Override
     public void onNext(R value) {}

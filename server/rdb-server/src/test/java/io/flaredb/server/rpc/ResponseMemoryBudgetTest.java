@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.proto.kv.BatchCommand;
+import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
@@ -13,6 +15,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.grpc.Context;
 import java.nio.file.Path;
+import java.util.Collections;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -64,6 +67,26 @@ class ResponseMemoryBudgetTest {
         slow.onReady.run();
 
         assertThat(other.hasResponseCapacity()).isTrue();
+    }
+
+    /** Small responses use far more heap than their encoded size, which the budget counts. */
+    @Test
+    void streamStopsReadingCommandsWhileItsClientReadsNoResponses() {
+        slow.ready = false;
+        BatchCommandsRequest message =
+                BatchCommandsRequest.newBuilder()
+                        .addAllCommands(Collections.nCopies(512, BatchCommand.getDefaultInstance()))
+                        .build();
+        int delivered = 0;
+        for (; delivered < Math.min(slow.requestedMessages, 100); delivered++) {
+            slowStream.onNext(message);
+        }
+        assertThat(delivered * 512).isEqualTo(2_048);
+
+        slow.ready = true;
+        slow.onReady.run();
+
+        assertThat(slow.requestedMessages).isEqualTo(delivered + 1);
     }
 
     @ParameterizedTest
