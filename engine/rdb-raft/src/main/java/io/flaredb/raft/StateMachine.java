@@ -4,6 +4,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.meta.ApplyState;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * The replicated state machine of a Raft group. Its data is a key range in the storage engine,
@@ -51,6 +52,16 @@ public interface StateMachine<R> {
      * thread.
      */
     default void checkSnapshot(ApplyState snapshot) {}
+
+    /**
+     * Compares this replica with its peers before it is copied to a store, so that {@link
+     * #differingStoreIds} is current. Called on any thread, and must not block.
+     *
+     * @return completes when the comparison has ended or has proved impossible
+     */
+    default CompletableFuture<?> checkBeforeExport(long receiverStoreId) {
+        return CompletableFuture.completedFuture(true);
+    }
 
     /**
      * Returns the stores whose replicas contradict this one. It may then be the damaged replica, so

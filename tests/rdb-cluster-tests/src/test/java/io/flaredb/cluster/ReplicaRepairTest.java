@@ -12,9 +12,11 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -133,6 +135,26 @@ final class ReplicaRepairTest {
         assertThat(db.cluster().checkRegion(REGION).isConsistent()).isFalse();
 
         eventually().until(() -> hasCorrectValue(2));
+    }
+
+    /** The copy would otherwise give the damage a majority against the only correct replica. */
+    @Test
+    void checksALeaderBeforeItSendsASnapshot() {
+        startCluster(OPTIONS.withSnapshotCount(1));
+        db.cluster().transferLeader(REGION, 1);
+        RaftLog log = store(1).node().engine().replicas().log(new RegionId(REGION));
+        eventually()
+                .until(() -> {
+                    db.raw().put(Bytes.utf8("other"), VALUE);
+                    return log.firstIndex() > 1;
+                });
+        damage(1, "wrong");
+
+        db.cluster().forceRemovePeer(REGION, 3); // the PD then adds a new replica there
+
+        awaitFinding(1, "its replica of region 1 differs from store 2, and no majority agrees");
+        assertThat(store(3).node().engine().get(KEY)).isNotEqualTo(Bytes.utf8("wrong"));
+        assertThat(hasCorrectValue(2)).isTrue();
     }
 
     @Test

@@ -137,8 +137,8 @@ public final class SnapshotFetcher implements AutoCloseable {
                             .setRegionId(replica.region().value())
                             .setPeerId(from.peerId())
                             .setMinIndex(minIndex)
-                            .setRecoveringStoreId(
-                                    expectedMeta == null ? replica.self().storeId() : 0)
+                            .setReceiverStoreId(replica.self().storeId())
+                            .setRecovering(expectedMeta == null)
                             .build(),
                     receiver);
         } catch (RemotingException | NotWritableException e) {

@@ -28,6 +28,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
@@ -143,7 +144,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             // this store must not remain a leader with corrupt data
             transfer.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
             onFatal.accept(e);
-        } catch (IOException | RuntimeException | Error e) {
+        } catch (IOException | ExecutionException | RuntimeException | Error e) {
             if (failureLogLimiter.isDue()) { // the receiver retries immediately
                 LOG.warn(
                         "region {}: failed to send a snapshot: {}",
@@ -155,7 +156,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     }
 
     private void send(FetchRegionRequest request, Transfer transfer)
-            throws IOException, InterruptedException {
+            throws IOException, ExecutionException, InterruptedException {
         RegionId region = new RegionId(request.getRegionId());
         RaftPeer self = new RaftPeer(options.storeId(), request.getPeerId());
         ExportableReplica group =
@@ -164,15 +165,16 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             transfer.fail(Status.NOT_FOUND.withDescription("the replica is not on this store"));
             return;
         }
-        if (!mayExport(group, request)) {
-            transfer.fail(MAY_BE_DAMAGED);
-            return;
-        }
         byte[] encodedMeta = findOrTakeSnapshot(group, request.getMinIndex());
         if (encodedMeta == null) {
             transfer.fail(
                     Status.FAILED_PRECONDITION.withDescription(
                             "the replica has no snapshot at or after the requested index yet"));
+            return;
+        }
+        group.machine().checkBeforeExport(request.getReceiverStoreId()).get();
+        if (!mayExport(group, request)) {
+            transfer.fail(MAY_BE_DAMAGED);
             return;
         }
         Path directory = replicas.staging("out-" + exports.incrementAndGet());
@@ -224,7 +226,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
 
     private static boolean mayExport(ExportableReplica group, FetchRegionRequest request) {
         return group.machine().differingStoreIds().stream()
-                .allMatch(id -> id == request.getRecoveringStoreId());
+                .allMatch(id -> request.getRecovering() && id == request.getReceiverStoreId());
     }
 
     private static long sizeBytes(List<Path> files) throws IOException {

@@ -236,15 +236,18 @@ class SnapshotSenderTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"0, FAILED_PRECONDITION", "3, FAILED_PRECONDITION", "2, OK"})
+    @CsvSource({"2, false, FAILED_PRECONDITION", "3, true, FAILED_PRECONDITION", "2, true, OK"})
     void replicaThatDiffersIsCopiedOnlyIfTheOtherOneHasDiscardedItsData(
-            long recoveringStoreId, Status.Code expected) {
+            long receiverStoreId, boolean isRecovering, Status.Code expected) {
         saveSnapshotMetadata();
         ExportableReplica source = replica(() -> List.of(2L));
 
         Status status =
                 requestSnapshot(
-                        REQUEST.toBuilder().setRecoveringStoreId(recoveringStoreId).build(),
+                        REQUEST.toBuilder()
+                                .setReceiverStoreId(receiverStoreId)
+                                .setRecovering(isRecovering)
+                                .build(),
                         (region, self) -> source);
 
         assertThat(status.getCode()).isEqualTo(expected);

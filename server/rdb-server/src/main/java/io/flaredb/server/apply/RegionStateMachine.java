@@ -22,6 +22,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongFunction;
 import java.util.function.Supplier;
 
 /**
@@ -78,6 +79,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
      * @param clock follows the stored region time and the stamps in the log
+     * @param exportCheck see {@link StateMachine#checkBeforeExport}
      * @param differingStoreIds supplies the stores that contradict this replica
      */
     public record Replica(
@@ -89,6 +91,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             RegionClock clock,
             SnapshotPins pins,
             InstallGate installGate,
+            LongFunction<CompletableFuture<?>> exportCheck,
             Supplier<List<Long>> differingStoreIds,
             Neighbors neighbors,
             Runnable onApplied) {}
@@ -161,6 +164,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         replica.engine
                 .replicas()
                 .checkInstallable(replica.kv.region(), replica.kv.bounds(), snapshot);
+    }
+
+    @Override
+    public CompletableFuture<?> checkBeforeExport(long receiverStoreId) {
+        return replica.exportCheck.apply(receiverStoreId);
     }
 
     /** A copy of a damaged replica would give it the majority in the next consistency check. */

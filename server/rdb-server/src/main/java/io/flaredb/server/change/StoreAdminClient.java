@@ -37,10 +37,13 @@ public interface StoreAdminClient {
     /** Calls {@link RangeChangeCoordinator#releaseSource} on a store. */
     CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt);
 
-    /** Asks a region's leader to start a consistency check. It may reject that without an error. */
-    CompletableFuture<?> startCheck(Region region, long leaderStoreId);
+    /** Asks a region's leader to start a consistency check, and returns the ID of the check. */
+    CompletableFuture<Long> startCheck(Region region, long leaderStoreId);
 
-    /** Returns the checksum that a peer has computed in a check, and waits for it if necessary. */
+    /**
+     * Returns the checksum that a peer has computed in a check, and waits for it if necessary.
+     * Cancelling the result ends the call.
+     */
     CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId);
 
     /** Returns the banned stores that another store knows, or none if its address is unknown. */

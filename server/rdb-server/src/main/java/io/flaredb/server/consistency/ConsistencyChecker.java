@@ -69,11 +69,12 @@ public final class ConsistencyChecker {
     private final VerifiedRanges verified = new VerifiedRanges();
     private final Map<RegionId, Finding> findings = new HashMap<>();
     private final Map<RegionId, Long> attemptNanos = new HashMap<>(); // within the retry interval
-    private int comparisons;
+    private final Map<ChecksumResults.Result, CompletableFuture<Verdict>> comparisons =
+            new HashMap<>();
     private volatile List<Inconsistency> published = List.of();
 
     /** A difference at a log index. Only a later check can resolve it. */
-    private record Finding(long index, Inconsistency report) {}
+    private record Finding(long index, long foundNanos, Inconsistency report) {}
 
     /** Creates a checker. It calls {@code triggerHeartbeat} when its findings have changed. */
     public ConsistencyChecker(
@@ -117,14 +118,17 @@ public final class ConsistencyChecker {
         for (Inconsistency report : previous) {
             RegionPeer replica = regions.find(new RegionId(report.getRegionId()));
             if (replica != null) {
-                findings.put(replica.id(), new Finding(0, report));
+                findings.put(replica.id(), new Finding(0, loop.scheduler().nanoTime(), report));
                 if (!report.getRebuilding()) {
                     replica.setDifferingStores(report.getDifferingStoreIdsList());
                 }
             }
         }
         publish();
-        regions.observeChecksums((replica, result) -> loop.execute(() -> compare(replica, result)));
+        regions.observeChecksums(
+                (replica, result) -> loop.execute(() -> onChecksum(replica, result)));
+        regions.setExportCheck((replica, receiverStoreId) ->
+                loop.submit(() -> new ExportCheck(loop, replica, receiverStoreId, this).start()));
         loop.schedule(REQUEST_INTERVAL, this::checkNextReplica);
     }
 
@@ -177,8 +181,10 @@ public final class ConsistencyChecker {
     /**
      * The rate limit counts the checksums that this store computes. A lagging replica would
      * therefore exceed it on the other stores, so the replica must first pass a ReadIndex request.
+     *
+     * @return the ID of the check, once it is committed
      */
-    private CompletableFuture<?> request(RegionPeer replica) {
+    CompletableFuture<Long> request(RegionPeer replica) {
         RaftPeer leader = replica.state().leader();
         long checkId = loop.scheduler().random().nextLong();
         return replica.group()
@@ -186,25 +192,39 @@ public final class ConsistencyChecker {
                 .thenComposeAsync(
                         index ->
                                 leader == null || replica.isLeader()
-                                        ? replica.propose(new RaftCommand.ComputeHash(checkId))
-                                                .thenApply(done -> true)
-                                        : otherStores
-                                                .startCheck(replica.descriptor(), leader.storeId())
-                                                .thenApply(done -> true),
+                                        ? Futures.thenReturn(
+                                                replica.propose(
+                                                        new RaftCommand.ComputeHash(checkId)),
+                                                checkId)
+                                        : otherStores.startCheck(
+                                                replica.descriptor(), leader.storeId()),
                         loop);
     }
 
-    private void compare(RegionPeer replica, ChecksumResults.Result own) {
-        if (comparisons >= MAX_COMPARISONS) {
+    private void onChecksum(RegionPeer replica, ChecksumResults.Result own) {
+        if (comparisons.size() < MAX_COMPARISONS) {
+            compare(replica, own);
+        } else {
             verified.remove(own.range());
-            return;
         }
-        comparisons++;
+    }
+
+    /** Starts a comparison, or joins the running one. Completes after acting on the verdict. */
+    CompletableFuture<Verdict> compare(RegionPeer replica, ChecksumResults.Result own) {
         attemptNanos.put(replica.id(), loop.scheduler().nanoTime());
-        new ReplicaComparison(loop, otherStores, replica, own)
-                .start()
-                .whenComplete((outcome, failure) -> comparisons--)
-                .thenAccept(outcome -> onCompared(replica, own, outcome));
+        CompletableFuture<Verdict> verdict = comparisons.get(own);
+        if (verdict == null) {
+            verdict =
+                    new ReplicaComparison(loop, otherStores, replica, own)
+                            .start()
+                            .thenApply(outcome -> {
+                                onCompared(replica, own, outcome);
+                                return outcome.verdict();
+                            });
+            comparisons.put(own, verdict);
+            Futures.always(verdict, () -> comparisons.remove(own));
+        }
+        return verdict;
     }
 
     private void onCompared(RegionPeer replica, ChecksumResults.Result own, Outcome outcome) {
@@ -216,7 +236,8 @@ public final class ConsistencyChecker {
         if (outcome.verdict() == Verdict.CONSISTENT) {
             verified.add(own.range(), loop.scheduler().nanoTime());
             replica.setDifferingStores(List.of());
-            if (findings.remove(replica.id()) != null) {
+            if (known != null && !isRecentRebuild(known)) {
+                findings.remove(replica.id());
                 log.info("region {}: the replica agrees with the majority again", replica.id());
                 publish();
             }
@@ -229,6 +250,12 @@ public final class ConsistencyChecker {
                 onDifference(replica, own.index(), outcome);
             }
         }
+    }
+
+    /** A rebuild can end within milliseconds, and events and alerts only sample the findings. */
+    private boolean isRecentRebuild(Finding finding) {
+        return finding.report().getRebuilding()
+                && loop.scheduler().nanoTime() - finding.foundNanos() < retryInterval.toNanos();
     }
 
     private void onDifference(RegionPeer replica, long index, Outcome outcome) {
@@ -256,7 +283,8 @@ public final class ConsistencyChecker {
                         .setRebuilding(isMinority)
                         .addAllDifferingStoreIds(differing)
                         .build();
-        Finding known = findings.put(replica.id(), new Finding(index, report));
+        Finding known =
+                findings.put(replica.id(), new Finding(index, loop.scheduler().nanoTime(), report));
         if (known == null || !known.report().equals(report)) {
             log.error("this store is inconsistent at log index {}: {}", index, description);
             publish();

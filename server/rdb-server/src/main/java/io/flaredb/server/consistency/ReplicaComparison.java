@@ -1,19 +1,17 @@
 package io.flaredb.server.consistency;
 
 import io.flaredb.proto.meta.Peer;
-import io.flaredb.raft.RaftPeer;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;
-import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Compares the checksum of this store's replica with those of its peers, until a majority of the
@@ -47,9 +45,10 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
     private final StoreAdminClient otherStores;
     private final ChecksumResults.Result own;
     private final RegionPeer replica;
-    private final int majority;
-    private final Iterator<Peer> remaining;
+    private final List<Peer> peers;
     private final Map<Long, List<Peer>> peersByChecksum = new HashMap<>();
+    private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
+    private int responses;
 
     ReplicaComparison(
             ControlLoop loop,
@@ -60,53 +59,48 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
         this.otherStores = otherStores;
         this.replica = replica;
         this.own = own;
-        List<Peer> peers = replica.descriptor().getPeersList();
-        this.majority = peers.size() / 2 + 1;
-        // A call to a store that is down may take long to fail.
-        RaftPeer leader = replica.state().leader();
-        List<Long> unresponsive = replica.unresponsivePeerIds();
-        this.remaining =
-                peers.stream()
-                        .filter(peer -> !peer.equals(replica.self()))
-                        .sorted(
-                                Comparator.comparing((Peer peer) ->
-                                                !RegionDescriptors.raftPeer(peer).equals(leader))
-                                        .thenComparing(peer -> unresponsive.contains(peer.getId())))
-                        .iterator();
+        this.peers = replica.descriptor().getPeersList();
     }
 
+    /** Asks all peers at once, because one that is down or behind may take long to respond. */
     @Override
     protected void begin() {
-        count(replica.self(), own.checksum().checksum());
+        enter(State.FETCHING, outcome, this::finish);
+        onResponse(replica.self(), own.checksum().checksum());
+        for (Peer peer : peers) {
+            if (!peer.equals(replica.self())) {
+                CompletableFuture<Long> call =
+                        otherStores.checksum(replica.id(), peer, own.checkId());
+                call.whenCompleteAsync((checksum, failure) -> onResponse(peer, checksum), loop);
+                outcome.thenRun(() -> call.cancel(false));
+            }
+        }
+    }
+
+    /** Counts a peer's checksum, which is null if the call has failed. */
+    private void onResponse(Peer peer, @Nullable Long checksum) {
+        responses++;
+        if (checksum != null) {
+            count(peer, checksum);
+        }
+        if (responses >= peers.size()) {
+            peersByChecksum.remove(own.checksum().checksum());
+            List<Peer> differing = peersByChecksum.values().stream().flatMap(List::stream).toList();
+            outcome.complete(
+                    new Outcome(
+                            differing.isEmpty() ? Verdict.INCOMPLETE : Verdict.NO_MAJORITY,
+                            differing));
+        }
     }
 
     private void count(Peer peer, long checksum) {
         List<Peer> agreeing = peersByChecksum.computeIfAbsent(checksum, key -> new ArrayList<>());
         agreeing.add(peer);
-        if (agreeing.size() < majority) {
-            fetchNext();
-        } else if (agreeing.contains(replica.self())) {
-            finish(new Outcome(Verdict.CONSISTENT, List.of()));
-        } else {
-            finish(new Outcome(Verdict.MINORITY, agreeing));
-        }
-    }
-
-    private void fetchNext() {
-        if (remaining.hasNext()) {
-            Peer peer = remaining.next();
-            enter(
-                    State.FETCHING,
-                    otherStores.checksum(replica.id(), peer, own.checkId()),
-                    checksum -> count(peer, checksum),
-                    failure -> fetchNext());
-        } else {
-            peersByChecksum.remove(own.checksum().checksum());
-            List<Peer> differing = peersByChecksum.values().stream().flatMap(List::stream).toList();
-            finish(
-                    new Outcome(
-                            differing.isEmpty() ? Verdict.INCOMPLETE : Verdict.NO_MAJORITY,
-                            differing));
+        if (agreeing.size() > peers.size() / 2) {
+            outcome.complete(
+                    agreeing.contains(replica.self())
+                            ? new Outcome(Verdict.CONSISTENT, List.of())
+                            : new Outcome(Verdict.MINORITY, List.copyOf(agreeing)));
         }
     }
 }

@@ -3,9 +3,11 @@ package io.flaredb.server.placement;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.ConnectFailures;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.ComputeHashRequest;
+import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.CreateReplicaRequest;
 import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
@@ -111,11 +113,12 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
 
     @Override
     public CompletableFuture<GetMembershipResponse> membership(long storeId, long regionId) {
-        return CompletableFuture.supplyAsync(
+        CompletableFuture<GetMembershipResponse> result = new CompletableFuture<>();
+        return result.completeAsync(
                 () -> {
                     queries.acquireUninterruptibly();
                     try {
-                        return queryMembership(storeId, regionId);
+                        return queryMembership(storeId, regionId, result);
                     } finally {
                         queries.release();
                     }
@@ -123,7 +126,8 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                 threads);
     }
 
-    private GetMembershipResponse queryMembership(long storeId, long regionId) {
+    private GetMembershipResponse queryMembership(
+            long storeId, long regionId, CompletableFuture<?> result) {
         if (addressOf(storeId) == null) {
             return GetMembershipResponse.getDefaultInstance();
         }
@@ -137,7 +141,8 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                 storeId,
                 stub ->
                         stub.withDeadlineAfter(QUERY_TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                                .getMembership(request));
+                                .getMembership(request),
+                result);
     }
 
     @Override
@@ -164,13 +169,21 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
     }
 
     @Override
-    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
+    public CompletableFuture<Long> startCheck(Region region, long leaderStoreId) {
         var request = ComputeHashRequest.newBuilder();
         request.getContextBuilder()
                 .setClusterId(clusterId)
                 .setRegionId(region.getId())
                 .setRegionEpoch(region.getEpoch());
-        return start(leaderStoreId, stub -> stub.computeHash(request.build()));
+        return start(
+                leaderStoreId,
+                stub -> {
+                    ComputeHashResponse response = stub.computeHash(request.build());
+                    if (response.hasRegionError()) {
+                        throw new ChangeRejectedException("the store does not lead the region");
+                    }
+                    return response.getCheckId();
+                });
     }
 
     @Override
@@ -220,10 +233,13 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
     }
 
     private <T> CompletableFuture<T> start(long storeId, Function<FlareRegionBlockingStub, T> rpc) {
-        return CompletableFuture.supplyAsync(() -> call(storeId, rpc), threads);
+        CompletableFuture<T> result = new CompletableFuture<>();
+        return result.completeAsync(() -> call(storeId, rpc, result), threads);
     }
 
-    private <T> T call(long storeId, Function<FlareRegionBlockingStub, T> rpc) {
+    /** Blocks until the call ends, or until the caller has cancelled {@code result}. */
+    private <T> T call(
+            long storeId, Function<FlareRegionBlockingStub, T> rpc, CompletableFuture<?> result) {
         HostAndPort address = addressOf(storeId);
         if (address == null) {
             throw new IllegalArgumentException(
@@ -234,6 +250,7 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                 RpcChannel.to(address, credentials)
                         .maxInboundMessageSize(MAX_RESPONSE_BYTES)
                         .build();
+        Futures.always(result, channel::shutdownNow);
         try {
             return rpc.apply(
                     FlareRegionGrpc.newBlockingStub(channel)
@@ -249,8 +266,6 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                                                     + e.getStatus().getDescription()
                                             : describeFailure(e.getStatus())),
                     e);
-        } finally {
-            channel.shutdownNow();
         }
     }
 

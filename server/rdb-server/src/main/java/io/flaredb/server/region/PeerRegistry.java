@@ -40,6 +40,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -79,6 +80,8 @@ public final class PeerRegistry {
 
     private volatile BiConsumer<RegionPeer, ChecksumResults.Result> onChecksum =
             (peer, result) -> {};
+    private volatile BiFunction<RegionPeer, Long, CompletableFuture<?>> exportCheck =
+            (peer, receiverStoreId) -> CompletableFuture.completedFuture(true);
 
     /** Makes a split atomic for overlap checks. */
     private final Object splitLock = new Object();
@@ -196,6 +199,11 @@ public final class PeerRegistry {
     /** Sets the receiver of the checksums that the replicas compute. It must not block. */
     public void observeChecksums(BiConsumer<RegionPeer, ChecksumResults.Result> observer) {
         onChecksum = observer;
+    }
+
+    /** Sets the implementation of {@link io.flaredb.raft.StateMachine#checkBeforeExport}. */
+    public void setExportCheck(BiFunction<RegionPeer, Long, CompletableFuture<?>> check) {
+        exportCheck = check;
     }
 
     /** Returns all replicas. */
@@ -375,6 +383,7 @@ public final class PeerRegistry {
                                 peer.clock(),
                                 peer.pins(),
                                 installGate,
+                                receiverStoreId -> exportCheck.apply(peer, receiverStoreId),
                                 peer::differingStoreIds,
                                 new LocalNeighbors(peer),
                                 loop::signal));

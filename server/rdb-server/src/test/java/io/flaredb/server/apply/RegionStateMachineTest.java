@@ -31,6 +31,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -104,6 +105,7 @@ class RegionStateMachineTest {
                         clock,
                         new SnapshotPins(engine, REGION, clock),
                         gate,
+                        CompletableFuture::completedFuture,
                         List::of,
                         new NoNeighbors(),
                         () -> {}));

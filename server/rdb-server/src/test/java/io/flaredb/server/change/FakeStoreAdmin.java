@@ -61,8 +61,8 @@ final class FakeStoreAdmin implements StoreAdminClient {
     }
 
     @Override
-    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
-        return CompletableFuture.completedFuture(null);
+    public CompletableFuture<Long> startCheck(Region region, long leaderStoreId) {
+        return CompletableFuture.completedFuture(0L);
     }
 
     @Override

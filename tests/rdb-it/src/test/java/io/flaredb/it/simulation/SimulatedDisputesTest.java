@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.List;
@@ -75,6 +76,67 @@ class SimulatedDisputesTest extends SimulatedScenario {
 
                     SimulationRun.awaitConvergence(cluster, List.of());
                     assertThat(count("operator resolves a dispute")).isZero();
+                });
+    }
+
+    @Test
+    void damageThatNoCheckHasFoundIsNotCopiedToALaggingReplica() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore lagging = followersOf(leader).getFirst();
+                    lagging.crash(FOREVER);
+                    compactLog("a");
+                    cluster.damage.inject(leader);
+                    assertThat(leader.differingStoreIds()).isEmpty();
+
+                    lagging.restart();
+
+                    assertNothingIsCopied();
+                    assertThat(leader.differingStoreIds()).hasSize(1);
+                });
+    }
+
+    @Test
+    void damageThatNoCheckHasFoundIsNotCopiedToANewReplica() {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    compactLog("a");
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore spare =
+                            cluster.stores.stream()
+                                    .filter(store -> store.replicas().isEmpty())
+                                    .findFirst()
+                                    .orElseThrow();
+                    cluster.damage.inject(leader);
+
+                    complete(Futures.settled(addPeer("a", spare.id())));
+
+                    runUntil(() -> count("replica rebuilt") == 1 && !cluster.damage.isPending());
+                });
+    }
+
+    /** The check cannot commit before the snapshot, so waiting would only prolong the outage. */
+    @Test
+    void snapshotThatRestoresTheQuorumDoesNotWaitForACheck() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    List<SimulatedStore> followers = followersOf(leaderOf("a"));
+                    followers.getFirst().crash(FOREVER);
+                    compactLog("a");
+                    followers.getLast().crash(FOREVER);
+                    long startNanos = cluster.world.nowNanos();
+
+                    followers.getFirst().restart();
+
+                    runUntil(() -> count("snapshot installed") == 1);
+                    assertThat(cluster.world.nowNanos() - startNanos).isLessThan(8 * SECOND);
                 });
     }
 

@@ -78,7 +78,7 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
     }
 
     @Override
-    public CompletableFuture<?> startCheck(Region region, long leaderStoreId) {
+    public CompletableFuture<Long> startCheck(Region region, long leaderStoreId) {
         RegionContext context =
                 RegionContext.newBuilder()
                         .setRegionId(region.getId())
@@ -88,10 +88,14 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
         return call(
                 "startCheck",
                 leaderStoreId,
-                node ->
-                        node.router()
-                                .leader(context)
-                                .propose(new RaftCommand.ComputeHash(process.random().nextLong())));
+                node -> {
+                    long checkId = process.random().nextLong();
+                    return Futures.thenReturn(
+                            node.router()
+                                    .leader(context)
+                                    .propose(new RaftCommand.ComputeHash(checkId)),
+                            checkId);
+                });
     }
 
     @Override

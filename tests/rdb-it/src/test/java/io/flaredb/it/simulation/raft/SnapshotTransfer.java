@@ -5,6 +5,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftPeer;
@@ -12,6 +13,7 @@ import io.flaredb.raft.StateMachine;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -26,6 +28,7 @@ import org.jspecify.annotations.Nullable;
 final class SnapshotTransfer {
     private static final long FLUSH_DELAY_NANOS = 20 * MILLISECOND;
     private static final int MAX_HELD_LOG_FACTOR = 64;
+    private static final Duration SOURCE_CRASH_TIMEOUT = Duration.ofSeconds(20);
 
     private record Export(RaftRecord position, SnapshotFiles files, byte[] metadata) {}
 
@@ -115,16 +118,43 @@ final class SnapshotTransfer {
                                         MILLISECOND,
                                         group.host.shared.settings().maxDownloadNanos()),
                                 task);
+        return checkSource(from)
+                .thenComposeAsync(
+                        checked ->
+                                group.host.call(
+                                        group.region(),
+                                        from,
+                                        source ->
+                                                source.snapshots.export(
+                                                        minIndex,
+                                                        group.isRunning()
+                                                                ? 0
+                                                                : group.self().storeId())),
+                        group.process)
+                .thenApply(this::check)
+                .thenApplyAsync(this::check, download)
+                .whenComplete((unused, failure) -> world.checkExpected(failure));
+    }
+
+    /** The check can outlast the timeout of a call, so the call only starts it. */
+    private CompletableFuture<?> checkSource(RaftPeer from) {
+        long receiver = group.self().storeId();
         return group.host
                 .call(
                         group.region(),
                         from,
                         source ->
-                                source.snapshots.export(
-                                        minIndex, group.isRunning() ? 0 : group.self().storeId()))
-                .thenApply(this::check)
-                .thenApplyAsync(this::check, download)
-                .whenComplete((unused, failure) -> world.checkExpected(failure));
+                                CompletableFuture.completedFuture(
+                                        source.applier.machine.checkBeforeExport(receiver)))
+                .thenCompose(check ->
+                        group.process.completeOnTimeout(
+                                Futures.thenReturn(check, true), false, SOURCE_CRASH_TIMEOUT))
+                .handle((isChecked, failure) -> {
+                    if (failure != null || !isChecked) {
+                        throw new GroupBusyException("the source has failed");
+                    }
+                    return true;
+                });
     }
 
     private Export check(Export export) {
