@@ -15,6 +15,7 @@ import io.flaredb.raft.jraft.UnlimitedLease;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.snapshot.ExportableReplica;
 import io.flaredb.raft.snapshot.ReplicaContext;
+import io.flaredb.raft.snapshot.SnapshotFetcher;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
 import io.flaredb.shaded.jraft.Closure;
 import io.flaredb.shaded.jraft.Node;
@@ -61,6 +62,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private final StateMachine<R> machine;
     private final ReplicaContext replica;
     private final RaftLog log;
+    private final SnapshotFetcher fetcher;
     private final Runnable onClose;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
     private final LeaderTransfers transfers;
@@ -82,7 +84,12 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private @Nullable SnapshotInstallRecovery recovery;
     private boolean closed; // guarded by this
 
-    JRaftGroup(ReplicaContext replica, StateMachine<R> machine, Runnable onClose) {
+    JRaftGroup(
+            ReplicaContext replica,
+            StateMachine<R> machine,
+            SnapshotFetcher fetcher,
+            Runnable onClose) {
+        this.fetcher = fetcher;
         this.replica = replica;
         this.self = replica.self();
         this.transfers = new LeaderTransfers(self);
@@ -283,6 +290,10 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public CompletableFuture<Long> catchUp() {
+        if (fetcher.isFetching()) {
+            return CompletableFuture.failedFuture(
+                    new GroupBusyException("the replica is receiving a snapshot"));
+        }
         CompletableFuture<Long> read = readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_MILLIS);
         // JRaft can leave a read that overlaps its shutdown pending until the timeout.
         CompletableFuture.anyOf(read, terminated)

@@ -230,6 +230,7 @@ public final class JRaftHost implements RaftHost {
                 new JRaftGroup<>(
                         replica,
                         machine,
+                        fetcher,
                         () -> {
                             fetcher.close();
                             compactionScheduler.remove(region);

@@ -161,6 +161,8 @@ public interface RaftGroup<R> extends AutoCloseable {
 
     /**
      * Like {@link #readIndex(Consistency)}, but waits long enough for a replica that is far behind.
+     * It fails while the replica fetches a snapshot, because the sender may be waiting for the
+     * caller.
      */
     CompletableFuture<Long> catchUp();
 

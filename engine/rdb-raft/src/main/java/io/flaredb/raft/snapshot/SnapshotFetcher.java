@@ -26,8 +26,9 @@ public final class SnapshotFetcher implements AutoCloseable {
 
     private final ReplicaContext replica;
 
+    private volatile @Nullable SnapshotReceiver lastReceiver; // the latest one that JRaft requested
+
     // Guarded by this.
-    private @Nullable SnapshotReceiver lastReceiver; // the latest transfer requested by JRaft
     private long tooLargeBytes; // The size of the last snapshot that did not fit on the disk, or 0.
     private long tooLargeReplacedBytes; // the size of the data that it would have replaced
     private long tooLargeNanos; // System.nanoTime() at that rejection
@@ -62,6 +63,12 @@ public final class SnapshotFetcher implements AutoCloseable {
      */
     SnapshotReceiver startAny(RaftPeer from, long minIndex) {
         return start(from, null, minIndex);
+    }
+
+    /** Returns whether a transfer that the leader has requested is running. Never blocks. */
+    public boolean isFetching() {
+        SnapshotReceiver receiver = lastReceiver;
+        return receiver != null && !receiver.hasEnded();
     }
 
     /** Aborts the current transfer and waits for it to end. */

@@ -2,6 +2,7 @@ package io.flaredb.raft.snapshot;
 
 import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionChunk;
@@ -27,8 +28,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
@@ -144,7 +145,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             // this store must not remain a leader with corrupt data
             transfer.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
             onFatal.accept(e);
-        } catch (IOException | ExecutionException | RuntimeException | Error e) {
+        } catch (IOException | RuntimeException | Error e) {
             if (failureLogLimiter.isDue()) { // the receiver retries immediately
                 LOG.warn(
                         "region {}: failed to send a snapshot: {}",
@@ -156,7 +157,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     }
 
     private void send(FetchRegionRequest request, Transfer transfer)
-            throws IOException, ExecutionException, InterruptedException {
+            throws IOException, InterruptedException {
         RegionId region = new RegionId(request.getRegionId());
         RaftPeer self = new RaftPeer(options.storeId(), request.getPeerId());
         ExportableReplica group =
@@ -172,7 +173,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                             "the replica has no snapshot at or after the requested index yet"));
             return;
         }
-        group.machine().checkBeforeExport(request.getReceiverStoreId()).get();
+        transfer.checkNotAborted(); // it may have waited long for a thread
+        transfer.await(group.machine().checkBeforeExport(request.getReceiverStoreId()));
         if (!mayExport(group, request)) {
             transfer.fail(MAY_BE_DAMAGED);
             return;
@@ -278,6 +280,15 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             return closing || responses.isCancelled();
         }
 
+        void await(CompletableFuture<?> step) throws IOException, InterruptedException {
+            Futures.always(step, streamEvents::release);
+            while (!step.isDone()) {
+                streamEvents.acquire();
+                checkNotAborted();
+            }
+            step.join();
+        }
+
         void send(FetchRegionResponse part) throws IOException, InterruptedException {
             long deadlineNanos = System.nanoTime() + stallTimeout.toNanos();
             while (!responses.isReady()) {
@@ -337,7 +348,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             }
         }
 
-        private void checkNotAborted() throws IOException {
+        void checkNotAborted() throws IOException {
             if (isAborted()) {
                 throw new IOException(
                         "the receiver cancelled the transfer or this store is stopping");

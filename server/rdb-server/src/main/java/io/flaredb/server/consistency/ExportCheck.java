@@ -1,7 +1,7 @@
 package io.flaredb.server.consistency;
 
 import io.flaredb.net.flow.Futures;
-import io.flaredb.server.apply.ChecksumResults;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;
@@ -9,8 +9,6 @@ import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Checks a replica before it sends a snapshot. A copy of unnoticed damage would count as a second
@@ -20,23 +18,26 @@ import org.jspecify.annotations.Nullable;
  * therefore also sent if no check is possible. The result is whether there is a verdict.
  */
 final class ExportCheck extends Procedure<Boolean> {
-    /** Bounds the attempts to commit a check. It does not bound the time to compute a checksum. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+    /** Bounds the time to commit one check, but not the time to compute and compare checksums. */
+    private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(10);
 
-    private static final Duration RETRY_DELAY = Duration.ofMillis(500);
+    /** A check has no verdict if too many peers restart or are busy with other checks. */
+    private static final int MAX_CHECKS = 3;
+
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
     private enum State {
-        COMMITTING,
-        COMPUTING,
-        COMPARING,
-        WAITING
+        CHECKING
     }
 
     private final RegionPeer replica;
     private final long receiverStoreId;
     private final ConsistencyChecker checker;
-    private final long deadlineNanos;
-    private @Nullable CompletableFuture<Long> request; // until its result is used
+    private final CompletableFuture<Boolean> hasVerdict = new CompletableFuture<>();
+    private CompletableFuture<?> request = CompletableFuture.completedFuture(true);
+    private CompletableFuture<?> comparison = request;
+    private int committedChecks;
+    private long commitDeadlineNanos;
 
     ExportCheck(
             ControlLoop loop,
@@ -47,64 +48,64 @@ final class ExportCheck extends Procedure<Boolean> {
         this.replica = replica;
         this.receiverStoreId = receiverStoreId;
         this.checker = checker;
-        this.deadlineNanos = loop.scheduler().nanoTime() + TIMEOUT.toNanos();
     }
 
     @Override
     protected void begin() {
-        if (!replica.differingStoreIds().isEmpty()) {
-            finish(true);
-        } else if (loop.scheduler().nanoTime() - deadlineNanos >= 0
-                || !hasQuorumWithoutReceiver()) {
-            finish(false);
-        } else {
-            awaitCommit();
-        }
+        restartCommitTimeout();
+        poll();
     }
 
-    /** Waits only briefly, because the quorum may be lost meanwhile. */
-    private void awaitCommit() {
-        if (request == null || request.isCompletedExceptionally()) {
-            request = Futures.started(() -> checker.request(replica));
+    private void restartCommitTimeout() {
+        commitDeadlineNanos = loop.scheduler().nanoTime() + COMMIT_TIMEOUT.toNanos();
+    }
+
+    /** Polls, because the quorum can be lost at any step, and nothing signals that. */
+    private void poll() {
+        boolean isExhausted =
+                committedChecks == MAX_CHECKS
+                        || loop.scheduler().nanoTime() - commitDeadlineNanos >= 0;
+        if (!replica.differingStoreIds().isEmpty()) {
+            hasVerdict.complete(true);
+        } else if (!canCheck() || (isExhausted && comparison.isDone())) {
+            hasVerdict.complete(false);
+        } else if (request.isDone() && comparison.isDone() && !hasVerdict.isDone()) {
+            request =
+                    Futures.started(() -> checker.request(replica))
+                            .thenAcceptAsync(this::compare, loop);
         }
         enter(
-                State.COMMITTING,
-                loop.within(RETRY_DELAY, request),
-                this::awaitChecksum,
-                failure -> retry());
+                State.CHECKING,
+                loop.within(POLL_INTERVAL, hasVerdict),
+                this::finish,
+                timeout -> poll());
     }
 
-    /** Only the leader knows of unresponsive peers. */
-    private boolean hasQuorumWithoutReceiver() {
+    /** A frozen region applies no check. Only the leader knows of unresponsive peers. */
+    private boolean canCheck() {
         List<Long> unresponsive = replica.unresponsivePeerIds();
-        long available =
+        long witnesses =
                 replica.descriptor().getPeersList().stream()
                         .filter(peer -> peer.getStoreId() != receiverStoreId)
                         .filter(peer -> !unresponsive.contains(peer.getId()))
                         .count();
-        boolean hasLeader = replica.isElected() || replica.state().leader() != null;
-        return hasLeader && available > Math.max(1, replica.descriptor().getPeersCount() / 2);
+        return witnesses > Math.max(1, replica.descriptor().getPeersCount() / 2)
+                && (replica.isElected() || !replica.query(RaftGroup::hasLostQuorum, true))
+                && !replica.mergePhase().isFrozen();
     }
 
-    private void awaitChecksum(long checkId) {
-        request = null;
-        enter(State.COMPUTING, replica.checksum(checkId), this::compare, failure -> retry());
-    }
-
-    private void compare(ChecksumResults.Result own) {
-        enter(State.COMPARING, checker.compare(replica, own), this::onVerdict);
-    }
-
-    private void onVerdict(Verdict verdict) {
-        if (verdict == Verdict.INCOMPLETE) {
-            retry();
-        } else {
-            finish(true);
-        }
-    }
-
-    private void retry() {
-        Executor later = loop.scheduler().delayedExecutor(RETRY_DELAY);
-        enter(State.WAITING, CompletableFuture.runAsync(() -> {}, later), this::begin);
+    private void compare(long checkId) {
+        committedChecks++;
+        comparison =
+                replica.checksum(checkId)
+                        .thenComposeAsync(own -> checker.compare(replica, own), loop)
+                        .whenCompleteAsync(
+                                (verdict, failure) -> {
+                                    restartCommitTimeout();
+                                    if (failure == null && verdict != Verdict.INCOMPLETE) {
+                                        hasVerdict.complete(true);
+                                    }
+                                },
+                                loop);
     }
 }

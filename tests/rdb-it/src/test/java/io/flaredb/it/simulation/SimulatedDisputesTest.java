@@ -120,6 +120,27 @@ class SimulatedDisputesTest extends SimulatedScenario {
                 });
     }
 
+    @Test
+    void damagedReplicaThatHasJustRestartedIsNotCopiedToOneWithoutData() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    put("a");
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    followers.getFirst().node().engine().replicas().requireSnapshot(leader.id());
+                    followers.getFirst().crash(FOREVER);
+                    damage(followers.getLast(), "a");
+                    followers.getLast().crash(FOREVER);
+                    cluster.storeOf(leader).crash(2 * SECOND);
+
+                    followers.forEach(SimulatedStore::restart);
+
+                    assertNothingIsCopied();
+                });
+    }
+
     /** The check cannot commit before the snapshot, so waiting would only prolong the outage. */
     @Test
     void snapshotThatRestoresTheQuorumDoesNotWaitForACheck() {

@@ -3,6 +3,7 @@ package io.flaredb.it.simulation.cas;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.it.simulation.cluster.SimulatedClient;
 import io.flaredb.it.simulation.cluster.SimulatedSender;
 import io.flaredb.it.simulation.world.SimulatedProcess;
@@ -172,16 +173,16 @@ final class LeaseActions {
         return requests(client)
                 .keysPage(lease.id, new KeyRange(start, Bytes.EMPTY))
                 .thenAccept(page -> {
-                    process.trace("keys of " + lease + " from " + start + ": " + page.entries());
+                    List<Bytes> keysOfPage =
+                            page.entries().stream().map(KvMessageMapper::toBytes).toList();
+                    process.trace("keys of " + lease + " from " + start + ": " + keysOfPage);
                     KeyRange rest = page.remaining();
                     KeyRange listed =
                             new KeyRange(start, rest == null ? Bytes.EMPTY : rest.startInclusive());
                     for (KeyHistory key : keys) {
                         if (key.isIn(listed)) {
                             key.onListed(
-                                    sentNanos,
-                                    lease,
-                                    page.entries().contains(Bytes.utf8(key.name)));
+                                    sentNanos, lease, keysOfPage.contains(Bytes.utf8(key.name)));
                         }
                     }
                 });

@@ -355,6 +355,10 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public CompletableFuture<Long> catchUp() {
+        if (snapshots.isFetching()) {
+            return CompletableFuture.failedFuture(
+                    new GroupBusyException("the replica is receiving a snapshot"));
+        }
         return readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_NANOS);
     }
 
