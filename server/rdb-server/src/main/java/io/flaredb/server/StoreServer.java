@@ -145,7 +145,7 @@ public final class StoreServer implements AutoCloseable {
                             admission.guard(service, KvService.OVERLOADED),
                             requested.advertised()));
         }
-        watchService = new WatchService(node.watches());
+        watchService = new WatchService(node.watches(), node.requestErrors());
         services.add(checkingTargetHost(watchService, requested.advertised()));
         peers =
                 new PeerMonitor(

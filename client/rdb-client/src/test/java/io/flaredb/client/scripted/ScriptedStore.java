@@ -2,6 +2,7 @@ package io.flaredb.client.scripted;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.BatchCommandsRequest;
@@ -196,7 +197,10 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase
             trailers.put(
                     Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER),
                     "20");
-            out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException(trailers));
+            out.onError(
+                    Status.RESOURCE_EXHAUSTED
+                            .withDescription(RejectionReason.MESSAGE_MEMORY.message())
+                            .asRuntimeException(trailers));
         } else {
             A applied = id == null ? apply.get() : requests.apply(id, rejection, apply, duplicate);
             if (step instanceof Step.ApplyAndFail fail) {

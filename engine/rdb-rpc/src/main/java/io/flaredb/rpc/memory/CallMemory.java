@@ -48,8 +48,6 @@ final class CallMemory implements InboundCall {
     static final Metadata.Key<String> RETRY_PUSHBACK_MILLIS =
             Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
-    static final String RETRY_DELAY_MILLIS = "20";
-
     record Limits(
             FairMemoryPool calls,
             FairMemoryPool messages,
@@ -181,10 +179,14 @@ final class CallMemory implements InboundCall {
                 limits.messages().newReservation(caller, channel, () -> fail(MESSAGE_MEMORY));
     }
 
-    static Metadata retryPushback() {
+    static Metadata retryPushback(Status rejection) {
         Metadata trailers = new Metadata();
-        trailers.put(RETRY_PUSHBACK_MILLIS, RETRY_DELAY_MILLIS);
+        trailers.put(RETRY_PUSHBACK_MILLIS, retryDelayMillis(rejection));
         return trailers;
+    }
+
+    static String retryDelayMillis(Status rejection) {
+        return Integer.toString(RejectionReason.backoffMillisOf(rejection.getDescription()));
     }
 
     int maxMessageBytes() {
@@ -414,7 +416,8 @@ final class CallMemory implements InboundCall {
             heldBytes += decodedBytes;
             if ((isComplete() && type == MethodType.UNARY && !messages.tryPin())
                     || !tryReserveMessages()) {
-                throw limits.reject(MESSAGE_MEMORY).asRuntimeException(retryPushback());
+                Status rejection = limits.reject(MESSAGE_MEMORY);
+                throw rejection.asRuntimeException(retryPushback(rejection));
             }
         }
     }

@@ -455,7 +455,8 @@ final class Http2Guard {
             Http2Headers trailers = unsentHeaders().setInt("grpc-status", status.getCode().value());
             if (mayRetry) {
                 trailers.set(
-                        CallMemory.RETRY_PUSHBACK_MILLIS.name(), CallMemory.RETRY_DELAY_MILLIS);
+                        CallMemory.RETRY_PUSHBACK_MILLIS.name(),
+                        CallMemory.retryDelayMillis(status));
             }
             String description = status.getDescription();
             return description == null

@@ -39,8 +39,8 @@ public interface InboundCall {
     }
 
     /** Returns the trailers of a call that had no effect and may be retried. */
-    static Metadata retryPushback() {
-        return CallMemory.retryPushback();
+    static Metadata retryPushback(Status rejection) {
+        return CallMemory.retryPushback(rejection);
     }
 
     /**

@@ -220,7 +220,8 @@ public final class InboundMemoryLimiter {
             CallMemory.Limits limits = limitsOf(caller, method);
             CallMemory memory = guard.tryAdmit(caller, method.getType(), limits);
             if (memory == null) {
-                call.close(limits.reject(RejectionReason.CALL_MEMORY), CallMemory.retryPushback());
+                Status rejection = limits.reject(RejectionReason.CALL_MEMORY);
+                call.close(rejection, CallMemory.retryPushback(rejection));
                 return new ServerCall.Listener<>() {};
             }
             TRACER.get().memory = memory;

@@ -61,7 +61,7 @@ final class BufferedScanTest {
         reader =
                 new AbstractKvView() {
                     @Override
-                    <T> T atSnapshot(Function<EntrySnapshot, T> query) {
+                    <T extends @Nullable Object> T atSnapshot(Function<EntrySnapshot, T> query) {
                         return stored.atSnapshot(query);
                     }
 
@@ -71,12 +71,12 @@ final class BufferedScanTest {
                     }
 
                     @Override
-                    public Bytes get(Bytes key) {
+                    public @Nullable Bytes get(Bytes key) {
                         return stored.get(key);
                     }
 
                     @Override
-                    public CasValue getVersioned(Bytes key) {
+                    public @Nullable CasValue getVersioned(Bytes key) {
                         return stored.getVersioned(key);
                     }
                 };

@@ -1,6 +1,7 @@
 package io.flaredb.bytes.internal;
 
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The reasons for which a store rejects a valid request without effect. A reason determines the
@@ -38,6 +39,8 @@ public enum RejectionReason {
     NOT_WRITABLE(200, "the store cannot write to its disk"),
     SHUTTING_DOWN(20, "the store is shutting down");
 
+    private static final int DEFAULT_BACKOFF_MILLIS = 20;
+
     private final String label = name().toLowerCase(Locale.ROOT);
     private final int backoffMillis;
     private final String description;
@@ -50,6 +53,16 @@ public enum RejectionReason {
     /** Returns the reason that has a {@link #label}. */
     public static RejectionReason ofLabel(String label) {
         return valueOf(label.toUpperCase(Locale.ROOT));
+    }
+
+    /** Returns the backoff for the text of an error, which ends with its reason if it has one. */
+    public static int backoffMillisOf(@Nullable String message) {
+        for (RejectionReason reason : values()) {
+            if (message != null && message.endsWith(reason.message(""))) {
+                return reason.backoffMillis;
+            }
+        }
+        return DEFAULT_BACKOFF_MILLIS;
     }
 
     /** Returns the name in errors and metrics, such as {@code key_locked}. */

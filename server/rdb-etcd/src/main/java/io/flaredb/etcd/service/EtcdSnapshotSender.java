@@ -3,10 +3,12 @@ package io.flaredb.etcd.service;
 import com.google.common.hash.Hasher;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.SnapshotRequest;
 import io.flaredb.etcd.proto.SnapshotResponse;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.storage.NotWritableException;
@@ -115,9 +117,11 @@ public final class EtcdSnapshotSender
                 result = e.getStatus();
             } catch (NotWritableException e) {
                 result =
-                        Status.RESOURCE_EXHAUSTED.withDescription(
-                                "flaredb: cannot write the temporary snapshot file: "
-                                        + e.getMessage());
+                        Status.RESOURCE_EXHAUSTED
+                                .withDescription(
+                                        "flaredb: cannot write the temporary snapshot file: "
+                                                + e.getMessage())
+                                .withCause(new BlockedException(RejectionReason.NOT_WRITABLE));
             } catch (IOException | RuntimeException | Error e) {
                 LOG.error("a snapshot of the {} failed", keySpace.namespace(), e);
                 result = Status.INTERNAL.withDescription("internal error; see the server's log");

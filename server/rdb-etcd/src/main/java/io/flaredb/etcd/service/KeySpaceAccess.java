@@ -137,7 +137,10 @@ public final class KeySpaceAccess {
                         audited(e, context.caller(), RequestTraits.logNameOf(request)));
             }
             var refresh =
-                    retain(request, () -> sendAndCatchUp(KeySpaceClient.STATE, context, route));
+                    retain(
+                            request,
+                            context,
+                            () -> sendAndCatchUp(KeySpaceClient.STATE, context, route));
             return Futures.after(refresh, () -> attempt(request, context, route, attempt + 1));
         }
         return sendAndCatchUp(
@@ -196,7 +199,7 @@ public final class KeySpaceAccess {
                     if (!policy().isOlderThan(version)) {
                         return CompletableFuture.completedFuture(response);
                     }
-                    return retain(request, () -> catchUp(version, route, 1))
+                    return retain(request, context, () -> catchUp(version, route, 1))
                             .handle((unused, error) -> {
                                 if (error == null) {
                                     return response;
@@ -211,9 +214,11 @@ public final class KeySpaceAccess {
 
     /** Counts the memory of a request during a wait. */
     private static <T> CompletableFuture<T> retain(
-            KeySpaceRequest request, Supplier<CompletableFuture<T>> wait) {
+            KeySpaceRequest request, RequestContext context, Supplier<CompletableFuture<T>> wait) {
         int sizeBytes = request.getSerializedSize() + RequestTraits.decodedBytesOf(request);
-        var reserved = EtcdMemory.POLICY_WAITS.tryReserveRequest("", sizeBytes, false);
+        var reserved =
+                EtcdMemory.POLICY_WAITS.tryReserveRequest(
+                        context.caller().userName(), sizeBytes, false);
         if (reserved == null) {
             return CompletableFuture.failedFuture(new EtcdException(RejectionReason.LOGIN_QUEUE));
         }

@@ -35,9 +35,6 @@ import java.util.function.Function;
  * Registrations are ordered by number, because a restored machine may have a wrong clock.
  */
 record ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
-    private static final String FINDING =
-            "its data directory may have acknowledged writes that the cluster has lost, because %s; keep the directory, and follow \"Resolve a forked history\" in docs/how-to/recover.md";
-
     /**
      * Compares a store's checkpoint with the metadata, and blocks while it commits the result. A
      * fork is recorded as an inconsistency of the store, which is rejected from then on.
@@ -80,7 +77,10 @@ record ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
             Optional<String> cause = findContradiction(other, reached);
             if (cause.isPresent()) {
                 StoreStats.Builder stats = witness.stats().toBuilder();
-                stats.addInconsistenciesBuilder().setDescription(FINDING.formatted(cause.get()));
+                stats.addInconsistenciesBuilder()
+                        .setDescription(
+                                "its data directory may have acknowledged writes that the cluster has lost, because %s; keep the directory, and follow \"Resolve a forked history\" in docs/how-to/recover.md"
+                                        .formatted(cause.get()));
                 StoreRecord forked = withStats(witness, stats);
                 return List.of(MetadataCodec.store(forked));
             }

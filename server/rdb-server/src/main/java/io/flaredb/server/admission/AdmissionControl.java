@@ -373,8 +373,8 @@ public final class AdmissionControl implements AutoCloseable {
             }
             if (!isAdmitted) {
                 end(false);
-                super.close(
-                        methodQueue.reject(), InboundCall.retryPushback()); // reject() counts it
+                Status rejection = methodQueue.reject(); // also counts it
+                super.close(rejection, InboundCall.retryPushback(rejection));
             } else if (entrance.inbound.tryResume()) {
                 super.request(demand);
             }

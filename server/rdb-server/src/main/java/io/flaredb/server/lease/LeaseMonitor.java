@@ -139,9 +139,10 @@ public final class LeaseMonitor implements AutoCloseable {
      */
     public <R> CompletableFuture<R> attach(
             Command command,
+            String user,
             Set<Bytes> leaseIds,
             Function<@Nullable Command, CompletableFuture<R>> propose) {
-        var reserved = reserve(RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
+        var reserved = reserve(user, RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
         AttachingWrite write = new AttachingWrite(leaseIds, new CompletableFuture<>());
         // Register first: a release that misses this write began before the check, which then sees
         // the end.
@@ -170,9 +171,9 @@ public final class LeaseMonitor implements AutoCloseable {
      * @throws RegionException ServerIsBusy, if too many requests are waiting
      */
     public CompletableFuture<Boolean> release(
-            LeaderTenure tenure, Bytes leaseId, Consistency consistency) {
+            LeaderTenure tenure, Bytes leaseId, String user, Consistency consistency) {
         RegionPeer region = tenure.peer();
-        var reserved = reserve(0);
+        var reserved = reserve(user, 0);
         var writes = attaching.stream().filter(write -> write.leaseIds.contains(leaseId)).toList();
         var attached = Futures.forEach(writes, AttachingWrite::finished);
         // A deposed leader would miss keys.
@@ -282,8 +283,8 @@ public final class LeaseMonitor implements AutoCloseable {
         return cleaner;
     }
 
-    private MemoryBudget.Reservation reserve(int sizeBytes) {
-        var reserved = waitingBudget.tryReserveRequest("", sizeBytes, false);
+    private MemoryBudget.Reservation reserve(String user, int sizeBytes) {
+        var reserved = waitingBudget.tryReserveRequest(user, sizeBytes, false);
         if (reserved == null) {
             throw RegionErrors.serverIsBusy(RejectionReason.WAIT_MEMORY);
         }

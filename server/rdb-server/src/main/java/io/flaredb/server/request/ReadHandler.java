@@ -202,6 +202,7 @@ record ReadHandler(
                 lockWaits.awaitIntents(
                         checked.transactions(),
                         checked.footprint(),
+                        request.user(),
                         checked.read().retainedBytes());
         request.continueAfter(intents, finished -> dispatch(checked, request, false));
     }
@@ -213,6 +214,7 @@ record ReadHandler(
                 .read(
                         checked.transactions(),
                         checked.footprint(),
+                        request.user(),
                         checked.read().retainedBytes(),
                         () ->
                                 CompletableFuture.supplyAsync(

@@ -148,6 +148,7 @@ record WriteHandler(
                 tenure.transactions(),
                 write.command(),
                 policy,
+                request.user(),
                 request.timeout(),
                 () -> checkLeasesAndPropose(tenure, write, request));
     }
@@ -186,6 +187,7 @@ record WriteHandler(
         }
         return leases.attach(
                 write.command(),
+                request.user(),
                 otherLeases,
                 rejection ->
                         propose(
@@ -247,7 +249,7 @@ record WriteHandler(
                 release.scope(),
                 request,
                 tenure ->
-                        leases.release(tenure, release.leaseId(), readConsistency)
+                        leases.release(tenure, release.leaseId(), request.user(), readConsistency)
                                 .thenApply(finished -> {
                                     // The client continues at the end of its route.
                                     tenure.checkIsCurrent();

@@ -2,6 +2,7 @@ package io.flaredb.server.rpc;
 
 import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.SessionExpired;
+import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.server.request.RequestFailure;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -9,11 +10,7 @@ import io.grpc.stub.StreamObserver;
 
 /** Maps request failures to gRPC statuses. */
 final class GrpcStatuses {
-    /** gRPC's retry pushback trailer (gRFC A6). It marks a request that had no effect. */
-    private static final Metadata.Key<String> RETRY_PUSHBACK =
-            Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
-    private static final String PUSHBACK_MILLIS = "20";
     private static final Metadata.Key<String> MIN_SESSION_START =
             Metadata.Key.of("flaredb-min-session-start-ms", Metadata.ASCII_STRING_MARSHALLER);
 
@@ -29,7 +26,7 @@ final class GrpcStatuses {
         Metadata trailers = new Metadata();
         if (failure.code() == RequestFailure.Code.UNAVAILABLE
                 || failure.code() == RequestFailure.Code.RESOURCE_EXHAUSTED) {
-            trailers.put(RETRY_PUSHBACK, PUSHBACK_MILLIS);
+            trailers.merge(InboundCall.retryPushback(of(failure)));
         }
         SessionExpired expired = failure.sessionExpired();
         if (expired != null) {

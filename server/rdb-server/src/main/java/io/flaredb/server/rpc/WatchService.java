@@ -8,6 +8,7 @@ import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.proxy.WatchProxy;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.traffic.RequestErrors;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchSink;
 import io.flaredb.server.watch.WatchStream;
@@ -33,9 +34,11 @@ public final class WatchService implements BindableService {
             StreamReset.resettable(FlareWatchGrpc.getWatchRegionMethod(), REGION_RESET);
 
     private final WatchHandler handler;
+    private final RequestErrors errors;
     private volatile @Nullable WatchProxy proxy;
 
-    public WatchService(WatchHandler handler) {
+    public WatchService(WatchHandler handler, RequestErrors errors) {
+        this.errors = errors;
         this.handler = handler;
     }
 
@@ -71,17 +74,18 @@ public final class WatchService implements BindableService {
         }
     }
 
-    private static <R> void start(
+    private <R> void start(
             StreamObserver<R> observer, R reset, Function<WatchSink<R>, WatchStream> open) {
         var call = (ServerCallStreamObserver<R>) observer;
         call.setOnReadyThreshold(1); // ready means that nothing is unsent
         call.setOnCancelHandler(() -> {}); // without a handler, sending after a cancellation throws
-        WatchStream stream = open.apply(new GrpcSink<>(call, reset));
+        WatchStream stream = open.apply(new GrpcSink<>(call, reset, errors));
         call.setOnReadyHandler(stream::onReady);
         call.setOnCancelHandler(stream::cancel);
     }
 
-    private record GrpcSink<R>(ServerCallStreamObserver<R> call, R resetMarker)
+    private record GrpcSink<R>(
+            ServerCallStreamObserver<R> call, R resetMarker, RequestErrors errors)
             implements WatchSink<R> {
         @Override
         public boolean isReady() {
@@ -90,6 +94,9 @@ public final class WatchService implements BindableService {
 
         @Override
         public void send(R response) {
+            if (response instanceof WatchRegionResponse region && region.hasRegionError()) {
+                errors.reject(region.getRegionError());
+            }
             call.onNext(response);
         }
 

@@ -97,6 +97,7 @@ public final class LockWaitQueue {
             TransactionTable table,
             Command command,
             WaitPolicy policy,
+            String user,
             @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> proposal) {
         if (command instanceof Command.Finish finish
@@ -115,12 +116,12 @@ public final class LockWaitQueue {
                 || (policy.held() != WaitPolicy.HeldLocks.ANY_KEYS
                         && table.hasLocks()
                         && table.blocks(Footprint.of(command)))) {
-            return enqueue(table, command, policy, timeout, proposal);
+            return enqueue(table, command, policy, user, timeout, proposal);
         }
         return proposal.get()
                 .exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof BlockedException
-                                ? enqueue(table, command, policy, timeout, proposal)
+                                ? enqueue(table, command, policy, user, timeout, proposal)
                                 : CompletableFuture.failedFuture(failure));
     }
 
@@ -138,7 +139,7 @@ public final class LockWaitQueue {
         RegionWaitQueue queue = queues.get(table);
         Rank rank = queue == null ? Rank.NONE : queue.rankOfHolder(reservationId, user, command);
         var policy = new WaitPolicy(WaitPolicy.HeldLocks.NONE, rank, false);
-        return write(table, command, policy, timeout, proposal)
+        return write(table, command, policy, user, timeout, proposal)
                 .thenApply(result -> {
                     boolean hasSwapped =
                             result instanceof CompareAndSwapResponse swap && swap.hasSwapped();
@@ -186,7 +187,7 @@ public final class LockWaitQueue {
             TransactionTable table, List<Bytes> keys, Supplier<CompletableFuture<R>> proposal) {
         Command deletion =
                 new Command.CasBatch(keys.stream().<CasStep>map(CasStep.Remove::new).toList());
-        return enqueue(table, deletion, WaitPolicy.DEFAULT, null, proposal)
+        return enqueue(table, deletion, WaitPolicy.DEFAULT, "", null, proposal)
                 .exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof BlockedException
                                 ? proposal.get()
@@ -201,12 +202,14 @@ public final class LockWaitQueue {
     public <R> CompletableFuture<R> read(
             TransactionTable table,
             Footprint footprint,
+            String user,
             int retainedBytes,
             Supplier<CompletableFuture<R>> read) {
         return enqueue(
                 table,
                 new LockWaiter<>(
                         footprint, null, WaitPolicy.DEFAULT, null, read, nanoClock.getAsLong()),
+                user,
                 retainedBytes);
     }
 
@@ -215,9 +218,11 @@ public final class LockWaitQueue {
      * call.
      */
     public CompletableFuture<?> awaitIntents(
-            TransactionTable table, Footprint footprint, int retainedBytes) {
+            TransactionTable table, Footprint footprint, String user, int retainedBytes) {
         CompletableFuture<Boolean> done = CompletableFuture.completedFuture(true);
-        return table.blocks(footprint) ? read(table, footprint, retainedBytes, () -> done) : done;
+        return table.blocks(footprint)
+                ? read(table, footprint, user, retainedBytes, () -> done)
+                : done;
     }
 
     /**
@@ -273,6 +278,7 @@ public final class LockWaitQueue {
             TransactionTable table,
             Command command,
             WaitPolicy policy,
+            String user,
             @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> proposal) {
         return enqueue(
@@ -284,14 +290,15 @@ public final class LockWaitQueue {
                         timeout,
                         proposal,
                         nanoClock.getAsLong()),
+                user,
                 RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
     }
 
     private <R> CompletableFuture<R> enqueue(
-            TransactionTable table, LockWaiter<R> waiter, int sizeBytes) {
+            TransactionTable table, LockWaiter<R> waiter, String user, int sizeBytes) {
         finishes.flush(table);
         // The writes that wait for a reservation must not keep its owner from committing.
-        var reserved = budget.tryReserveRequest("", sizeBytes, waiter.policy.hasPriority());
+        var reserved = budget.tryReserveRequest(user, sizeBytes, waiter.policy.hasPriority());
         if (reserved == null) {
             return CompletableFuture.failedFuture(
                     new BlockedException(RejectionReason.WAIT_MEMORY));

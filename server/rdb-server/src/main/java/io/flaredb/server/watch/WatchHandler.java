@@ -153,7 +153,10 @@ public final class WatchHandler implements AutoCloseable {
         Supplier<CompletableFuture<?>> awaitCommits =
                 () ->
                         lockWaits.awaitIntents(
-                                tenure.transactions(), Footprint.reading(subscription.range()), 0);
+                                tenure.transactions(),
+                                Footprint.reading(subscription.range()),
+                                subscription.caller().userName(),
+                                0);
         if (subscription.position() == null) {
             readable = Futures.after(readable, () -> awaitCommits.get());
         }

@@ -291,7 +291,7 @@ class LeaseMonitorTest {
                             unused -> {},
                             budgetBytes)) {
                 await().until(() ->
-                        monitor.release(region.requireTenure(), LEASE, Consistency.READ_INDEX)
+                        monitor.release(region.requireTenure(), LEASE, "", Consistency.READ_INDEX)
                                 .join());
                 List<KeyRange> readable =
                         List.of(
@@ -304,7 +304,11 @@ class LeaseMonitorTest {
                 if (budgetBytes < 1 << 20) {
                     view.ended.add(LEASE);
                     await().until(() ->
-                            monitor.release(region.requireTenure(), LEASE, Consistency.READ_INDEX)
+                            monitor.release(
+                                            region.requireTenure(),
+                                            LEASE,
+                                            "",
+                                            Consistency.READ_INDEX)
                                     .join());
                 }
             }

@@ -26,6 +26,7 @@ import java.util.function.Consumer;
 
 /** A single-region store that is served over a real socket, with a client channel to it. */
 final class GrpcStoreFixture implements AutoCloseable {
+    private final RequestErrors errors = new RequestErrors();
     private final StoreNode node;
     private final KvService service;
     private final RpcServer server;
@@ -52,10 +53,10 @@ final class GrpcStoreFixture implements AutoCloseable {
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         EventLoops loops = new EventLoops();
         service = new KvService(node.handler(), limits.maxUnsentBytes(), loops);
-        var admission = new AdmissionControl(loops, options.environment(), new RequestErrors());
+        var admission = new AdmissionControl(loops, options.environment(), errors);
         List<BindableService> services = new ArrayList<>();
         service.services().forEach(kv -> services.add(admission.guard(kv, KvService.OVERLOADED)));
-        services.add(new WatchService(node.watches()));
+        services.add(new WatchService(node.watches(), errors));
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
@@ -69,6 +70,10 @@ final class GrpcStoreFixture implements AutoCloseable {
                                 options.environment().channelCredentials())
                         .maxInboundMessageSize(32 << 20)
                         .build();
+    }
+
+    RequestErrors errors() {
+        return errors;
     }
 
     StoreNode node() {

@@ -103,6 +103,18 @@ class RegionWatchCallTest {
         await().atMost(DEADLINE).until(() -> gauge("streams") == 0);
     }
 
+    @Test
+    void countsTheRejectionThatEndsAWatch() throws Exception {
+        var call = watch("a");
+
+        store.node().watches().close();
+
+        while (!call.read().hasRegionError()) {
+            // Skip the last position.
+        }
+        assertThat(store.errors().rejected()).containsOnlyKeys("shutting_down");
+    }
+
     /** Scenario 15. The reset must reach a client that has left no window for a status. */
     @Test
     void streamThatIsNotReadIsResetWhileItsConnectionKeepsServing() throws Exception {

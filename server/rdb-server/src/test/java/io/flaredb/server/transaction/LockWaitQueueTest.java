@@ -30,6 +30,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -83,10 +84,15 @@ class LockWaitQueueTest {
     }
 
     private CompletableFuture<Boolean> put(LockWaitQueue queue) {
+        return put(queue, "");
+    }
+
+    private CompletableFuture<Boolean> put(LockWaitQueue queue, String user) {
         return queue.write(
                 table,
                 new Command.CasPut(KEY, Bytes.wrap(new byte[2_000]), ExpiryChange.KEEP),
                 WaitPolicy.DEFAULT,
+                user,
                 null,
                 () -> CompletableFuture.completedFuture(started.add("put")));
     }
@@ -106,6 +112,7 @@ class LockWaitQueueTest {
                         table,
                         reader(),
                         WaitPolicy.DEFAULT,
+                        "",
                         null,
                         () -> CompletableFuture.completedFuture(started.add("reader")));
         release();
@@ -289,6 +296,7 @@ class LockWaitQueueTest {
                                 table,
                                 new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
                                 WaitPolicy.DEFAULT,
+                                "",
                                 null,
                                 () ->
                                         attempts.incrementAndGet() < 3
@@ -308,6 +316,7 @@ class LockWaitQueueTest {
                         table,
                         new Command.CasExpire(Bytes.utf8(key), ExpiryChange.CLEAR),
                         WaitPolicy.DEFAULT,
+                        "",
                         null,
                         () -> {
                             CompletableFuture<Boolean> attempt = new CompletableFuture<>();
@@ -370,5 +379,17 @@ class LockWaitQueueTest {
         assertThatThrownBy(put(queue)::join).hasCauseInstanceOf(BlockedException.class);
         release();
         assertThat(first.join()).isTrue();
+    }
+
+    @Test
+    void waitingWritesOfOneUserLeaveMemoryForAnother() {
+        LockWaitQueue queue = queue(100_000, FOREVER);
+        assertThat(Stream.generate(() -> put(queue, "ann")).limit(100).toList().getLast())
+                .isCompletedExceptionally();
+
+        var other = put(queue, "bob");
+        release();
+
+        assertThat(other.join()).isTrue();
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.remote;
 
 import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -52,11 +53,6 @@ import org.jspecify.annotations.Nullable;
  * waits until its deadline.
  */
 final class StoreRpcClient {
-    /**
-     * The backoff that stores request with a pushback. It avoids resending a large request
-     * continuously.
-     */
-    private static final long PUSHBACK_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     /** The backoff of a request that had too little time left for the current latency. */
     private static final long LATE_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -399,7 +395,9 @@ final class StoreRpcClient {
         if (failed.isPushback()) {
             return new RetryableException(
                     state.recordFailure(route, failed.describe()),
-                    state.busyBackoffNanos(PUSHBACK_BACKOFF_NANOS),
+                    state.busyBackoffNanos(
+                            TimeUnit.MILLISECONDS.toNanos(
+                                    RejectionReason.backoffMillisOf(failed.describe()))),
                     failed);
         }
         RuntimeException classified =

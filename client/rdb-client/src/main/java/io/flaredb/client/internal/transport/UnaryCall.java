@@ -105,8 +105,14 @@ public final class UnaryCall<R> implements StreamObserver<R> {
                         : null;
         result.completeExceptionally(
                 pushback
-                        ? new CallFailedException(PUSHBACK, false)
+                        ? new CallFailedException(PUSHBACK, false, describePushback(status))
                         : new CallFailedException(status, maybeSent, lateSend));
+    }
+
+    private static @Nullable String describePushback(Status status) {
+        String state =
+                status.getCode() == Status.Code.UNAVAILABLE ? "is unavailable: " : "is busy: ";
+        return status.getDescription() == null ? null : state + status.getDescription();
     }
 
     @Override

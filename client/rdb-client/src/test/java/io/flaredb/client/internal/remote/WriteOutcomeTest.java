@@ -124,7 +124,9 @@ class WriteOutcomeTest extends SingleStoreFixture {
         assertThat(store.streams).hasValue(0); // a large request would block or break the stream
 
         store.fromNowOn(new Step.Pushback());
-        assertUnavailable(() -> db.raw().put(KEY, large), "has no capacity for more requests");
+        assertUnavailable(
+                () -> db.raw().put(KEY, large),
+                "is busy: the store is receiving too many requests [message_memory]");
     }
 
     @ParameterizedTest
