@@ -289,11 +289,12 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     }
 
     @Override
+    public boolean isFetchingSnapshot() {
+        return fetcher.isFetching();
+    }
+
+    @Override
     public CompletableFuture<Long> catchUp() {
-        if (fetcher.isFetching()) {
-            return CompletableFuture.failedFuture(
-                    new GroupBusyException("the replica is receiving a snapshot"));
-        }
         CompletableFuture<Long> read = readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_MILLIS);
         // JRaft can leave a read that overlaps its shutdown pending until the timeout.
         CompletableFuture.anyOf(read, terminated)

@@ -161,10 +161,11 @@ public interface RaftGroup<R> extends AutoCloseable {
 
     /**
      * Like {@link #readIndex(Consistency)}, but waits long enough for a replica that is far behind.
-     * It fails while the replica fetches a snapshot, because the sender may be waiting for the
-     * caller.
      */
     CompletableFuture<Long> catchUp();
+
+    /** Returns whether this replica is waiting for the snapshot that its leader has offered. */
+    boolean isFetchingSnapshot();
 
     /**
      * Flushes the applied data, saves snapshot metadata and compacts the log. No data is copied, so

@@ -68,7 +68,7 @@ public final class SnapshotFetcher implements AutoCloseable {
     /** Returns whether a transfer that the leader has requested is running. Never blocks. */
     public boolean isFetching() {
         SnapshotReceiver receiver = lastReceiver;
-        return receiver != null && !receiver.hasEnded();
+        return receiver != null && receiver.isAwaited();
     }
 
     /** Aborts the current transfer and waits for it to end. */

@@ -247,6 +247,11 @@ final class SnapshotReceiver extends SnapshotCopier
         return true;
     }
 
+    /** Returns whether the transfer is running, and JRaft has not cancelled it. */
+    synchronized boolean isAwaited() {
+        return requested && !ended;
+    }
+
     /** Returns whether the stream has ended, so that the staging directory can be reused. */
     synchronized boolean hasEnded() {
         return ended;
@@ -254,7 +259,7 @@ final class SnapshotReceiver extends SnapshotCopier
 
     @Override
     public synchronized void join() throws InterruptedException {
-        while (requested && !ended) {
+        while (isAwaited()) {
             wait();
         }
     }

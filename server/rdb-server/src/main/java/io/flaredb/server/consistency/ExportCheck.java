@@ -1,10 +1,12 @@
 package io.flaredb.server.consistency;
 
 import io.flaredb.net.flow.Futures;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.List;
@@ -22,7 +24,10 @@ final class ExportCheck extends Procedure<Boolean> {
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(10);
 
     /** A check has no verdict if too many peers restart or are busy with other checks. */
-    private static final int MAX_CHECKS = 3;
+    private static final int MAX_CHECKS = 5;
+
+    /** Lets those other checks finish. */
+    private static final Duration RETRY_DELAY = Duration.ofSeconds(3);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -81,15 +86,18 @@ final class ExportCheck extends Procedure<Boolean> {
                 timeout -> poll());
     }
 
-    /** A frozen region applies no check. Only the leader knows of unresponsive peers. */
+    /** A frozen region applies no check. Only the leader knows which followers can append one. */
     private boolean canCheck() {
-        List<Long> unresponsive = replica.unresponsivePeerIds();
-        long witnesses =
+        List<RaftPeer> otherPeers =
                 replica.descriptor().getPeersList().stream()
-                        .filter(peer -> peer.getStoreId() != receiverStoreId)
-                        .filter(peer -> !unresponsive.contains(peer.getId()))
+                        .filter(peer -> !peer.equals(replica.self()))
+                        .map(RegionDescriptors::raftPeer)
+                        .toList();
+        long otherWitnesses =
+                replica.query(RaftGroup::followersWithDiskSpace, otherPeers).stream()
+                        .filter(peer -> peer.storeId() != receiverStoreId)
                         .count();
-        return witnesses > Math.max(1, replica.descriptor().getPeersCount() / 2)
+        return otherWitnesses >= Math.max(1, replica.descriptor().getPeersCount() / 2)
                 && (replica.isElected() || !replica.query(RaftGroup::hasLostQuorum, true))
                 && !replica.mergePhase().isFrozen();
     }
@@ -99,13 +107,13 @@ final class ExportCheck extends Procedure<Boolean> {
         comparison =
                 replica.checksum(checkId)
                         .thenComposeAsync(own -> checker.compare(replica, own), loop)
+                        .thenAccept(verdict -> {
+                            if (verdict != Verdict.INCOMPLETE) {
+                                hasVerdict.complete(true);
+                            }
+                        })
                         .whenCompleteAsync(
-                                (verdict, failure) -> {
-                                    restartCommitTimeout();
-                                    if (failure == null && verdict != Verdict.INCOMPLETE) {
-                                        hasVerdict.complete(true);
-                                    }
-                                },
-                                loop);
+                                (done, failure) -> restartCommitTimeout(),
+                                task -> loop.schedule(RETRY_DELAY, task));
     }
 }

@@ -228,11 +228,15 @@ public final class RegionPeer {
         if (applied != null) {
             return applied;
         }
+        if (group().isFetchingSnapshot()) { // its sender may be waiting for this very check
+            return CompletableFuture.failedFuture(
+                    new ConsistencyCheckException("the replica is receiving a snapshot"));
+        }
         return group().catchUp()
                 .handle((index, failure) ->
                         failure == null
                                 ? "the replica has skipped the check, for example with a snapshot; retry the check"
-                                : "the replica has no leader, or is receiving a snapshot")
+                                : "the replica has no leader, or is far behind")
                 .thenCompose(reason -> {
                     CompletableFuture<ChecksumResults.Result> result = checksums.find(checkId);
                     return result != null

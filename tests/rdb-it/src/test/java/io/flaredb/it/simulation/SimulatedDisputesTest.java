@@ -131,9 +131,12 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     List<SimulatedStore> followers = followersOf(leader);
                     followers.getFirst().node().engine().replicas().requireSnapshot(leader.id());
                     followers.getFirst().crash(FOREVER);
+                    cluster.world.run(SECOND);
+                    // Without a leader, the replica can export only at an existing snapshot index.
+                    complete(followers.getLast().replicas().getFirst().group().snapshot());
                     damage(followers.getLast(), "a");
                     followers.getLast().crash(FOREVER);
-                    cluster.storeOf(leader).crash(2 * SECOND);
+                    cluster.storeOf(leader).crash(SECOND);
 
                     followers.forEach(SimulatedStore::restart);
 

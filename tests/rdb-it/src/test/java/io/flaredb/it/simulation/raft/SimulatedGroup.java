@@ -354,11 +354,12 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     @Override
+    public boolean isFetchingSnapshot() {
+        return snapshots.isFetching();
+    }
+
+    @Override
     public CompletableFuture<Long> catchUp() {
-        if (snapshots.isFetching()) {
-            return CompletableFuture.failedFuture(
-                    new GroupBusyException("the replica is receiving a snapshot"));
-        }
         return readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_NANOS);
     }
 
