@@ -36,7 +36,7 @@ tests:
         values: 0+500x30
       - series: 'flaredb_request_duration_seconds_count{job="flaredb",instance="db1",result="unknown"}'
         values: 0+1x30
-      - series: 'flaredb_request_duration_seconds_count{job="flaredb",instance="db1",result="server_is_busy"}'
+      - series: 'flaredb_rejections_total{job="flaredb",instance="db1",reason="admission_queue"}'
         values: 0+1x30
       - series: 'flaredb_request_duration_seconds_bucket{job="flaredb",instance="db1",le="1.0"}'
         values: 0+100x30
@@ -114,7 +114,7 @@ tests:
         values: 0+0x30
       - series: 'flaredb_request_duration_seconds_count{job="flaredb",instance="db1",result="unknown"}'
         values: 0+100x30
-      - series: 'flaredb_request_duration_seconds_count{job="flaredb",instance="db1",result="server_is_busy"}'
+      - series: 'flaredb_rejections_total{job="flaredb",instance="db1",reason="admission_queue"}'
         values: 0+100x30
       - series: 'flaredb_request_duration_seconds_bucket{job="flaredb",instance="db1",le="1.0"}'
         values: 0+50x30

@@ -103,14 +103,14 @@ groups:
 
       - alert: FlareDbOverloaded
         expr: |
-          sum without (operation, result) (rate(flaredb_request_duration_seconds_count{result="server_is_busy"}[5m]))
+          sum without (reason) (rate(flaredb_rejections_total[5m]))
             / sum without (operation, result) (rate(flaredb_request_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} rejects {{ $value | humanizePercentage }} of its requests because it is busy
+            {{ $labels.instance }} rejects {{ $value | humanize }} requests for each one that it executes
           description: flaredb_rejections_total names the limit, and the error reference says what to do.
 
       - alert: FlareDbRequestsSlow

@@ -317,7 +317,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                     @Override
                     public void run(Status status, long index, byte[] context) {
                         if (!status.isOk()) {
-                            read.completeExceptionally(statusMapper.of(status));
+                            read.completeExceptionally(statusMapper.ofRead(status));
                         } else if (!leader.equals(self) && (isElected() || node == null)) {
                             // This replica may have responded itself, without the check above.
                             read.completeExceptionally(new NotLeaderException(null));

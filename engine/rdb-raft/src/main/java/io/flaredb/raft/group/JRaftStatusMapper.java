@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
@@ -22,9 +23,26 @@ record JRaftStatusMapper(JRaftGroup<?> group) {
             return closed();
         }
         String message = String.valueOf(status.getErrorMsg());
-        return error == RaftError.ECATCHUP
-                ? new NotCaughtUpException(message)
-                : new GroupBusyException(message);
+        return error == RaftError.ECATCHUP ? new NotCaughtUpException(message) : busy(status);
+    }
+
+    /** Only the message text distinguishes a leadership transfer from a full queue. */
+    static GroupBusyException busy(Status status) {
+        String message = String.valueOf(status.getErrorMsg());
+        return new GroupBusyException(
+                message,
+                message.contains("transferring")
+                        ? RejectionReason.LEADER_TRANSFER
+                        : RejectionReason.RAFT_QUEUE);
+    }
+
+    /** A read that has started fails if no quorum confirms the leader in time. */
+    RaftFailure ofRead(Status status) {
+        RaftFailure failure = of(status);
+        return failure instanceof GroupBusyException && status.getRaftError() != RaftError.EBUSY
+                ? new GroupBusyException(
+                        String.valueOf(status.getErrorMsg()), RejectionReason.NO_QUORUM)
+                : failure;
     }
 
     /**

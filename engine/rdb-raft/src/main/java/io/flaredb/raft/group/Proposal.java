@@ -1,7 +1,6 @@
 package io.flaredb.raft.group;
 
 import io.flaredb.raft.ClosedException;
-import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOutcomeUnknownException;
@@ -53,7 +52,7 @@ final class Proposal<R> implements Closure {
     private RaftFailure failure(Status status) {
         @Nullable RaftError error = status.getRaftError();
         if (error == RaftError.EBUSY) {
-            return new GroupBusyException(String.valueOf(status.getErrorMsg()));
+            return JRaftStatusMapper.busy(status);
         }
         if (error == RaftError.ENODESHUTDOWN) {
             return new ClosedException("the replica is closing");

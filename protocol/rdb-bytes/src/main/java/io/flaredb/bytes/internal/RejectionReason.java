@@ -32,6 +32,7 @@ public enum RejectionReason {
 
     READ_SNAPSHOT(0, "a snapshot is being opened"),
     LEADER_TRANSFER(20, "the region's leadership is moving to another store"),
+    NO_QUORUM(20, "no majority of the region's replicas has confirmed the read in time"),
     RANGE_CHANGE(20, "the region is being split or merged"),
     CONFLICTING_CHANGE(200, "another change of the region is in progress"),
     REPLICA_INSTALL(500, "the replica is installing a snapshot of the region"),

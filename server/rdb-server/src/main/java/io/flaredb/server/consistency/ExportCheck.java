@@ -3,6 +3,7 @@ package io.flaredb.server.consistency;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;
@@ -11,6 +12,8 @@ import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Checks a replica before it sends a snapshot. A copy of unnoticed damage would count as a second
@@ -20,6 +23,10 @@ import java.util.concurrent.CompletableFuture;
  * therefore also sent if no check is possible. The result is whether there is a verdict.
  */
 final class ExportCheck extends Procedure<Boolean> {
+    private static final LogBurstLimiter UNCHECKED_LOG =
+            new LogBurstLimiter(
+                    LoggerFactory.getLogger(ExportCheck.class), Level.INFO, "unchecked snapshots");
+
     /** Bounds the time to commit one check, but not the time to compute and compare checksums. */
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(10);
 
@@ -73,7 +80,12 @@ final class ExportCheck extends Procedure<Boolean> {
         if (!replica.differingStoreIds().isEmpty()) {
             hasVerdict.complete(true);
         } else if (!canCheck() || (isExhausted && comparison.isDone())) {
-            hasVerdict.complete(false);
+            if (hasVerdict.complete(false) && replica.descriptor().getPeersCount() > 2) {
+                UNCHECKED_LOG.log(
+                        "region {}: sending a snapshot to store {} without a consistency check, because too few replicas can take part",
+                        replica.id(),
+                        Long.toUnsignedString(receiverStoreId));
+            }
         } else if (request.isDone() && comparison.isDone() && !hasVerdict.isDone()) {
             request =
                     Futures.started(() -> checker.request(replica))

@@ -55,7 +55,7 @@ public final class RegionErrors {
             // The replica has failed, is stopping or is incomplete, so the client should try
             // another.
             case ClosedException unused -> notLeader(region, null);
-            case GroupBusyException unused -> serverIsBusy(RejectionReason.RAFT_QUEUE);
+            case GroupBusyException e -> serverIsBusy(e.reason());
             case RuntimeException e -> e;
             default -> new IllegalStateException(cause);
         };

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
@@ -295,8 +296,9 @@ abstract class RaftContract extends RaftContractSteps {
                 () -> {
                     var unused = group(1).transferLeadership(peer(2));
 
-                    assertFails(propose(1, "a"), GroupBusyException.class);
-                    assertFails(group(1).readIndex(Consistency.LEASE), GroupBusyException.class);
+                    assertBusy(propose(1, "a"), RejectionReason.LEADER_TRANSFER);
+                    assertBusy(
+                            group(1).readIndex(Consistency.LEASE), RejectionReason.LEADER_TRANSFER);
                     assertThat(group(1).state()).isEqualTo(leading(1, term));
                 });
     }
@@ -424,7 +426,7 @@ abstract class RaftContract extends RaftContractSteps {
         driver.setIsolated(1, true);
 
         assertThat(read(1, Consistency.LEASE)).isEqualTo(log(1).lastIndex());
-        assertFails(group(1).readIndex(Consistency.READ_INDEX), GroupBusyException.class);
+        assertBusy(group(1).readIndex(Consistency.READ_INDEX), RejectionReason.NO_QUORUM);
     }
 
     @Test
@@ -595,5 +597,10 @@ abstract class RaftContract extends RaftContractSteps {
         assertFails(group(1).addPeer(peer(3)), ClosedException.class);
         assertFails(group(1).transferLeadership(peer(2)), ClosedException.class);
         assertThatThrownBy(group(1)::voters).isInstanceOf(ClosedException.class);
+    }
+
+    private void assertBusy(CompletableFuture<?> future, RejectionReason reason) {
+        assertFails(future, GroupBusyException.class);
+        assertThat(((GroupBusyException) future.exceptionNow()).reason()).isEqualTo(reason);
     }
 }

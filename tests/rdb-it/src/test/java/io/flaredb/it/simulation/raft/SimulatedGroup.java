@@ -3,6 +3,7 @@ package io.flaredb.it.simulation.raft;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.SimulatedThread;
 import io.flaredb.net.flow.Futures;
@@ -337,7 +338,8 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     private static GroupBusyException transferring() {
-        return new GroupBusyException("the leadership is being transferred");
+        return new GroupBusyException(
+                "the leadership is being transferred", RejectionReason.LEADER_TRANSFER);
     }
 
     /** Like {@link #lead}, for the operations that report a transfer as a busy group. */
@@ -386,7 +388,9 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                 timeoutNanos,
                 () -> {
                     if (!read.isDone()) {
-                        read.completeExceptionally(new GroupBusyException("the read timed out"));
+                        read.completeExceptionally(
+                                new GroupBusyException(
+                                        "the read timed out", RejectionReason.NO_QUORUM));
                     }
                 });
         return read;

@@ -1,5 +1,6 @@
 package io.flaredb.it.simulation.raft;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
@@ -298,7 +299,9 @@ final class SimulatedLeader {
                     if (reads.remove(read)) {
                         read.confirmed()
                                 .completeExceptionally(
-                                        new GroupBusyException("no quorum has confirmed the read"));
+                                        new GroupBusyException(
+                                                "no quorum has confirmed the read",
+                                                RejectionReason.NO_QUORUM));
                     }
                 });
         return read.confirmed();
