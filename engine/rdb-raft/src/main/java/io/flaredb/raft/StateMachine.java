@@ -57,9 +57,9 @@ public interface StateMachine<R> {
      * Compares this replica with its peers before it is copied to a store, so that {@link
      * #differingStoreIds} is current. Called on any thread, and must not block.
      *
-     * @return completes when the comparison has ended or has proved impossible
+     * @return whether independent replicas have confirmed this one
      */
-    default CompletableFuture<?> checkBeforeExport(long receiverStoreId) {
+    default CompletableFuture<Boolean> checkBeforeExport(long receiverStoreId) {
         return CompletableFuture.completedFuture(true);
     }
 

@@ -142,11 +142,10 @@ final class ReplicaRepairTest {
     void checksALeaderBeforeItSendsASnapshot() {
         startCluster(OPTIONS.withSnapshotCount(1));
         db.cluster().transferLeader(REGION, 1);
-        RaftLog log = store(1).node().engine().replicas().log(new RegionId(REGION));
         eventually()
                 .until(() -> {
                     db.raw().put(Bytes.utf8("other"), VALUE);
-                    return log.firstIndex() > 1;
+                    return logOf(1).firstIndex() > 1;
                 });
         damage(1, "wrong");
 
@@ -155,6 +154,36 @@ final class ReplicaRepairTest {
         awaitFinding(1, "its replica of region 1 differs from store 2, and no majority agrees");
         assertThat(store(3).node().engine().get(KEY)).isNotEqualTo(Bytes.utf8("wrong"));
         assertThat(hasCorrectValue(2)).isTrue();
+    }
+
+    /** No check can commit before the snapshot that restores the quorum. */
+    @Test
+    void keepsTheHealthyReplicaThatWasDownDuringAnUncheckedSnapshot() {
+        startCluster(OPTIONS.withSnapshotCount(1));
+        db.cluster().transferLeader(REGION, 1);
+        Runnable startLagging = stop(2, OPTIONS);
+        long lostIndex = logOf(1).lastIndex();
+        eventually()
+                .until(() -> {
+                    db.raw().put(Bytes.utf8("other"), VALUE);
+                    return logOf(1).firstIndex() > lostIndex + 1;
+                });
+        restart(1, OPTIONS); // ends the compactions, so that store 3 will need no snapshot
+        db.raw().put(Bytes.utf8("other"), VALUE);
+        db.cluster().transferLeader(REGION, 1);
+        Runnable startHealthy = stop(3, OPTIONS);
+        damage(1, "wrong");
+        startLagging.run();
+        eventually().until(() -> Bytes.utf8("wrong").equals(store(2).node().engine().get(KEY)));
+
+        startHealthy.run();
+
+        awaitFinding(
+                3,
+                "its replica of region 1 differs from stores 1, 2, and no majority agrees"
+                        + " (not counted: the unchecked snapshot on store 2)");
+        assertThat(hasCorrectValue(3)).isTrue();
+        assertThat(quarantineOf(3)).doesNotExist();
     }
 
     @Test
@@ -192,9 +221,18 @@ final class ReplicaRepairTest {
     }
 
     private void restart(long id, StoreOptions options) {
+        stop(id, options).run();
+    }
+
+    /** Stops a store, and returns the action that starts it again. */
+    private Runnable stop(long id, StoreOptions options) {
         HostAndPort address = store(id).address();
-        store(id).close();
-        start(Objects.requireNonNull(directories.get(id)), address, options);
+        Objects.requireNonNull(running.remove(id)).close();
+        return () -> start(Objects.requireNonNull(directories.get(id)), address, options);
+    }
+
+    private RaftLog logOf(long id) {
+        return store(id).node().engine().replicas().log(new RegionId(REGION));
     }
 
     /** Reads the events, because health shows a finding only until it is resolved. */

@@ -87,6 +87,11 @@ public final class KvStateMachine {
          * entries before {@code index}.
          */
         void computeHash(long checkId, long index);
+
+        /** Returns whether an earlier check has confirmed the data that the replica now has. */
+        default boolean isDataConfirmed() {
+            return false;
+        }
     }
 
     private static final ApplyResult DONE = new ApplyResult.Done();
@@ -338,6 +343,9 @@ public final class KvStateMachine {
                         results.add(DONE);
                     }
                     case RaftCommand.ComputeHash(long checkId) -> {
+                        if (admin.isDataConfirmed()) { // only this thread may write the state
+                            state.set(RegionVariable.UNCHECKED_COPY, 0);
+                        }
                         batch.commit();
                         admin.computeHash(checkId, entry.index());
                         results.add(DONE);

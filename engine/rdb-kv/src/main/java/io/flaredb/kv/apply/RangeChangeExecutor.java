@@ -161,7 +161,7 @@ record RangeChangeExecutor(
     /** Returns the value that the merged region must have at least. */
     private static long inherited(RegionVariable variable, ApplyState source, ApplyState target) {
         return switch (variable) {
-            case LEASE_SEQUENCE, WATCHED, CUT_TIMESTAMP, RESTORE_ATTEMPT ->
+            case LEASE_SEQUENCE, WATCHED, CUT_TIMESTAMP, RESTORE_ATTEMPT, UNCHECKED_COPY ->
                     source.variables().get(variable);
             case HISTORY_OFFSET -> Math.max(0, source.historyIndex() - target.appliedIndex());
             case REGION_TIME,

@@ -166,7 +166,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             return;
         }
         transfer.checkNotAborted(); // it may have waited long for a thread
-        transfer.await(group.machine().checkBeforeExport(request.getReceiverStoreId()));
+        boolean isChecked =
+                transfer.await(group.machine().checkBeforeExport(request.getReceiverStoreId()));
         if (!mayExport(group, request)) {
             transfer.fail(MAY_BE_DAMAGED);
             return;
@@ -181,7 +182,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                 transfer.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
                 return;
             }
-            ApplyState state = snapshotFiles.applyState();
+            ApplyState state =
+                    (isChecked ? snapshotFiles : snapshotFiles.asUnchecked()).applyState();
             long historyBytes = sizeBytes(snapshotFiles.of(ColumnFamily.HISTORY));
             long totalBytes =
                     sizeBytes(
@@ -272,13 +274,13 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             return closing || responses.isCancelled();
         }
 
-        void await(CompletableFuture<?> step) throws IOException, InterruptedException {
+        <T> T await(CompletableFuture<T> step) throws IOException, InterruptedException {
             Futures.always(step, streamEvents::release);
             while (!step.isDone()) {
                 streamEvents.acquire();
                 checkNotAborted();
             }
-            step.join();
+            return step.join();
         }
 
         void send(FetchRegionResponse part) throws IOException, InterruptedException {

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterVersion {
     /** The only version that this release supports. Lower numbers belong to unreleased builds. */
-    public static final int LATEST = 14;
+    public static final int LATEST = 15;
 
     /** The version of this process. Its software is empty unless it runs from the packaged jars. */
     public static final NodeVersion LOCAL =

@@ -22,7 +22,7 @@ import org.rocksdb.WriteBatch;
  */
 final class StoreFormat {
     /** Lower numbers belong to unreleased builds. */
-    static final int VERSION = 16;
+    static final int VERSION = 17;
 
     private StoreFormat() {}
 

@@ -72,12 +72,21 @@ public record ApplyState(
     }
 
     public ApplyState withMergePhase(MergePhase phase) {
+        return with(RegionVariable.MERGE_PHASE, phase.ordinal());
+    }
+
+    /** See {@link RegionVariable#UNCHECKED_COPY}. */
+    public boolean isUncheckedCopy() {
+        return variables.get(RegionVariable.UNCHECKED_COPY) != 0;
+    }
+
+    public ApplyState with(RegionVariable variable, long value) {
         return new ApplyState(
                 appliedIndex,
                 versionFloor,
                 highestVersion,
                 versionBase,
-                variables.with(RegionVariable.MERGE_PHASE, phase.ordinal()),
+                variables.with(variable, value),
                 bounds,
                 deadlineOffsets);
     }

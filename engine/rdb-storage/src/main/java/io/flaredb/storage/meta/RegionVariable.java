@@ -40,7 +40,13 @@ public enum RegionVariable {
      * Added to a log index in watch positions, so that the positions of a key also increase through
      * a merge.
      */
-    HISTORY_OFFSET(StateKey.Kind.HISTORY_OFFSET);
+    HISTORY_OFFSET(StateKey.Kind.HISTORY_OFFSET),
+
+    /**
+     * 1 if the replica's data comes from a snapshot that no consistency check has confirmed. It is
+     * the only variable that differs between replicas, so checksums omit it.
+     */
+    UNCHECKED_COPY(StateKey.Kind.UNCHECKED_COPY);
 
     private final StateKey.Kind kind;
 

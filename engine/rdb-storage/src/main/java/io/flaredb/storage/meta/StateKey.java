@@ -41,6 +41,7 @@ import java.nio.ByteBuffer;
  * 25 to 27             the merge source: its ID, version and conf_version; [u64 BE]; absent: 0
  * 28 history offset    [u64 BE]; absent: 0
  * 29 deadline offsets  see DeadlineOffsets; absent: none
+ * 30 unchecked copy    [u64 BE]; absent: 0
  * </pre>
  *
  * <p>The apply state of a replicated region (kinds 4, 5 and 11 and above) is written without the
@@ -82,7 +83,8 @@ public record StateKey(RegionId region, Kind kind) {
         MERGE_SOURCE_VERSION(26),
         MERGE_SOURCE_CONF_VERSION(27),
         HISTORY_OFFSET(28),
-        DEADLINE_OFFSETS(29);
+        DEADLINE_OFFSETS(29),
+        UNCHECKED_COPY(30);
 
         private final int code;
 

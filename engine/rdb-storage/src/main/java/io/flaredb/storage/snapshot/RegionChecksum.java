@@ -5,6 +5,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
+import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
@@ -77,6 +78,7 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys, long siz
             hasher.add(StateValue.ofU64(state.highestVersion()));
             hasher.add(StateValue.ofU64(state.versionBase()));
             state.variables()
+                    .with(RegionVariable.UNCHECKED_COPY, 0)
                     .byCode()
                     .forEach((code, value) -> {
                         hasher.add(StateValue.ofU32(code));

@@ -2,6 +2,7 @@ package io.flaredb.storage.snapshot;
 
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariable;
 import java.nio.file.Path;
 import java.util.Collections;
 import java.util.EnumMap;
@@ -25,6 +26,11 @@ public record SnapshotFiles(ApplyState applyState, Map<ColumnFamily, List<Path>>
         Map<ColumnFamily, List<Path>> copy = new EnumMap<>(ColumnFamily.class);
         files.forEach((family, paths) -> copy.put(family, List.copyOf(paths)));
         files = Collections.unmodifiableMap(copy);
+    }
+
+    /** Returns this snapshot with {@link RegionVariable#UNCHECKED_COPY} set. */
+    public SnapshotFiles asUnchecked() {
+        return new SnapshotFiles(applyState.with(RegionVariable.UNCHECKED_COPY, 1), files);
     }
 
     /** Returns the files of one column family; the list may be empty. */

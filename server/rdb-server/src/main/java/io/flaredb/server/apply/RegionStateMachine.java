@@ -17,6 +17,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -91,7 +92,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             RegionClock clock,
             SnapshotPins pins,
             InstallGate installGate,
-            LongFunction<CompletableFuture<?>> exportCheck,
+            LongFunction<CompletableFuture<Boolean>> exportCheck,
             Supplier<List<Long>> differingStoreIds,
             Neighbors neighbors,
             Runnable onApplied) {}
@@ -167,7 +168,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     }
 
     @Override
-    public CompletableFuture<?> checkBeforeExport(long receiverStoreId) {
+    public CompletableFuture<Boolean> checkBeforeExport(long receiverStoreId) {
         return replica.exportCheck.apply(receiverStoreId);
     }
 
@@ -248,17 +249,28 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             }
         }
 
+        @Override
+        public boolean isDataConfirmed() {
+            return replica.results.isConfirmed(replica.kv.bounds(), generation());
+        }
+
+        private long generation() {
+            return replica.engine.replicas().generation(replica.kv.region());
+        }
+
         /**
          * Skips checks that were already in the log at startup. They are replayed at every start,
          * there may be thousands, and no client is waiting for them.
          */
         @Override
         public void computeHash(long checkId, long index) {
-            KeyRange range = range();
-            long generation = replica.engine.replicas().generation(replica.kv.region());
+            RegionBounds bounds = replica.kv.bounds();
+            long generation = generation();
+            boolean isUncheckedCopy =
+                    replica.engine.applyState(replica.kv.region()).isUncheckedCopy();
             CompletableFuture<RegionChecksum> computed =
                     Long.compareUnsigned(index, lastIndexAtStart) > 0
-                            ? replica.worker.start(replica.kv.region(), range)
+                            ? replica.worker.start(replica.kv.region(), bounds.range())
                             : CompletableFuture.failedFuture(
                                     new ConsistencyCheckException(
                                             "the replica was started after the check"));
@@ -266,7 +278,12 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
                     checkId,
                     computed.thenApply(checksum ->
                             new ChecksumResults.Result(
-                                    checkId, index, range, generation, checksum)));
+                                    checkId,
+                                    index,
+                                    bounds,
+                                    generation,
+                                    isUncheckedCopy,
+                                    checksum)));
         }
     }
 }

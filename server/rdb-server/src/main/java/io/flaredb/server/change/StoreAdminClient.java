@@ -3,6 +3,7 @@ package io.flaredb.server.change;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.RegionId;
@@ -44,7 +45,7 @@ public interface StoreAdminClient {
      * Returns the checksum that a peer has computed in a check, and waits for it if necessary.
      * Cancelling the result ends the call.
      */
-    CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId);
+    CompletableFuture<GetHashResponse> checksum(RegionId region, Peer peer, long checkId);
 
     /** Returns the banned stores that another store knows, or none if its address is unknown. */
     CompletableFuture<List<Long>> lostStores(long storeId);

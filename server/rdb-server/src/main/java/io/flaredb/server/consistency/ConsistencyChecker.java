@@ -42,7 +42,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A replica is due until a majority has confirmed its checksum, and again after one period. Any
  * check confirms all replicas, so a region has about one check per period. A restart forgets the
- * confirmations, because the disk may have changed meanwhile. Control loop only, unless noted.
+ * confirmations, because the disk may have changed meanwhile. An unchecked copy stays due until the
+ * check after its confirmation, which stores that. Control loop only, unless noted.
  */
 public final class ConsistencyChecker {
     private static final Logger log = LoggerFactory.getLogger(ConsistencyChecker.class);
@@ -51,6 +52,9 @@ public final class ConsistencyChecker {
 
     /** The minimum time between two requests for one region, unless the period is shorter. */
     private static final Duration RETRY_INTERVAL = Duration.ofSeconds(10);
+
+    /** The missing peer may be down for days, and each check reads the whole region. */
+    private static final Duration UNCONFIRMED_RETRY_DELAY = Duration.ofMinutes(5);
 
     /** A replica whose check exceeds this limit is not confirmed, so it stays due. */
     private static final int MAX_COMPARISONS = 64;
@@ -68,7 +72,8 @@ public final class ConsistencyChecker {
     private final Map<Verdict, Counter> verdicts = new EnumMap<>(Verdict.class);
     private final VerifiedRanges verified = new VerifiedRanges();
     private final Map<RegionId, Finding> findings = new HashMap<>();
-    private final Map<RegionId, Long> attemptNanos = new HashMap<>(); // within the retry interval
+    private final Map<RegionId, Long> attemptNanos =
+            new HashMap<>(); // only those that delay a request
     private final Map<ChecksumResults.Result, CompletableFuture<Verdict>> comparisons =
             new HashMap<>();
     private volatile List<Inconsistency> published = List.of();
@@ -171,6 +176,7 @@ public final class ConsistencyChecker {
 
     private boolean isDue(RegionPeer replica) {
         return findings.containsKey(replica.id())
+                || engine.applyState(replica.id()).isUncheckedCopy()
                 || (replica.descriptor().getPeersCount() > 1 && !verified.covers(replica.range()));
     }
 
@@ -205,7 +211,7 @@ public final class ConsistencyChecker {
         if (comparisons.size() < MAX_COMPARISONS) {
             compare(replica, own);
         } else {
-            verified.remove(own.range());
+            verified.remove(own.bounds().range());
         }
     }
 
@@ -234,7 +240,13 @@ public final class ConsistencyChecker {
             return;
         }
         if (outcome.verdict() == Verdict.CONSISTENT) {
-            verified.add(own.range(), loop.scheduler().nanoTime());
+            replica.checksums().confirm(own);
+        } else if (outcome.verdict() == Verdict.UNCONFIRMED && known == null) {
+            Duration delay = Comparators.min(period, UNCONFIRMED_RETRY_DELAY);
+            attemptNanos.put(replica.id(), loop.scheduler().nanoTime() + delay.toNanos());
+        }
+        if (outcome.verdict() == Verdict.CONSISTENT || outcome.verdict() == Verdict.UNCONFIRMED) {
+            verified.add(own.bounds().range(), loop.scheduler().nanoTime());
             replica.setDifferingStores(List.of());
             if (known != null && !isRecentRebuild(known)) {
                 findings.remove(replica.id());
@@ -243,7 +255,7 @@ public final class ConsistencyChecker {
             }
         } else if (outcome.verdict() != Verdict.INCOMPLETE) {
             // A split or merge may have moved the damage to another region.
-            verified.remove(own.range());
+            verified.remove(own.bounds().range());
             // A snapshot may have replaced the data that was checked.
             if (regions.find(replica.id()) == replica
                     && engine.replicas().generation(replica.id()) == own.generation()) {
@@ -260,19 +272,20 @@ public final class ConsistencyChecker {
 
     private void onDifference(RegionPeer replica, long index, Outcome outcome) {
         boolean isMinority = outcome.verdict() == Verdict.MINORITY;
-        List<Long> differing =
-                outcome.differing().stream()
-                        .map(Peer::getStoreId)
-                        .sorted()
-                        .limit(MAX_NAMED_STORES)
-                        .toList();
+        List<Long> differing = storeIds(outcome.differing());
         replica.setDifferingStores(differing);
+        List<Long> copies = storeIds(outcome.uncheckedCopies());
+        String uncounted =
+                copies.isEmpty()
+                        ? ""
+                        : " (not counted: the unchecked snapshot on %s)"
+                                .formatted(describe(copies));
         String description =
                 (isMinority
                                 ? "its replica of region %s differs from the majority (%s), and is being rebuilt from it"
-                                : "its replica of region %s differs from %s, and no majority agrees; start any stopped"
+                                : "its replica of region %s differs from %s, and no majority agrees%s; start any stopped"
                                         + " store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
-                        .formatted(replica.id(), describe(differing));
+                        .formatted(replica.id(), describe(differing), uncounted);
         if (isMinority && !engine.replicas().hasAmpleSpace()) {
             description += "; the store may need more free disk space for that";
         }
@@ -301,6 +314,10 @@ public final class ConsistencyChecker {
                         }
                     });
         }
+    }
+
+    private static List<Long> storeIds(List<Peer> peers) {
+        return peers.stream().map(Peer::getStoreId).sorted().limit(MAX_NAMED_STORES).toList();
     }
 
     private static String describe(List<Long> storeIds) {

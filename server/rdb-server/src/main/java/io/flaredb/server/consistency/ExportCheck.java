@@ -20,7 +20,8 @@ import org.slf4j.event.Level;
  * vote, and the next check would then rebuild the correct replica from the damaged ones.
  *
  * <p>A check is a log entry, and the region may need the snapshot to commit any. The snapshot is
- * therefore also sent if no check is possible. The result is whether there is a verdict.
+ * therefore also sent if no check is possible, but that copy does not count in comparisons until a
+ * later check confirms it. The result is whether the replica is confirmed.
  */
 final class ExportCheck extends Procedure<Boolean> {
     private static final LogBurstLimiter UNCHECKED_LOG =
@@ -45,7 +46,7 @@ final class ExportCheck extends Procedure<Boolean> {
     private final RegionPeer replica;
     private final long receiverStoreId;
     private final ConsistencyChecker checker;
-    private final CompletableFuture<Boolean> hasVerdict = new CompletableFuture<>();
+    private final CompletableFuture<Boolean> isConfirmed = new CompletableFuture<>();
     private CompletableFuture<?> request = CompletableFuture.completedFuture(true);
     private CompletableFuture<?> comparison = request;
     private int committedChecks;
@@ -78,40 +79,50 @@ final class ExportCheck extends Procedure<Boolean> {
                 committedChecks == MAX_CHECKS
                         || loop.scheduler().nanoTime() - commitDeadlineNanos >= 0;
         if (!replica.differingStoreIds().isEmpty()) {
-            hasVerdict.complete(true);
+            isConfirmed.complete(false);
         } else if (!canCheck() || (isExhausted && comparison.isDone())) {
-            if (hasVerdict.complete(false) && replica.descriptor().getPeersCount() > 2) {
+            if (isConfirmed.complete(false) && replica.descriptor().getPeersCount() > 2) {
                 UNCHECKED_LOG.log(
                         "region {}: sending a snapshot to store {} without a consistency check, because too few replicas can take part",
                         replica.id(),
                         Long.toUnsignedString(receiverStoreId));
             }
-        } else if (request.isDone() && comparison.isDone() && !hasVerdict.isDone()) {
+        } else if (request.isDone() && comparison.isDone() && !isConfirmed.isDone()) {
             request =
                     Futures.started(() -> checker.request(replica))
                             .thenAcceptAsync(this::compare, loop);
         }
         enter(
                 State.CHECKING,
-                loop.within(POLL_INTERVAL, hasVerdict),
+                loop.within(POLL_INTERVAL, isConfirmed),
                 this::finish,
                 timeout -> poll());
     }
 
-    /** A frozen region applies no check. Only the leader knows which followers can append one. */
+    /** A frozen region applies no check. */
     private boolean canCheck() {
+        return otherWitnesses() >= Math.max(1, replica.descriptor().getPeersCount() / 2)
+                && (replica.isElected() || !replica.query(RaftGroup::hasLostQuorum, true))
+                && !replica.mergePhase().isFrozen();
+    }
+
+    /** Counts the peers that can append a check, except the receiver. Only the leader knows. */
+    private long otherWitnesses() {
         List<RaftPeer> otherPeers =
                 replica.descriptor().getPeersList().stream()
                         .filter(peer -> !peer.equals(replica.self()))
                         .map(RegionDescriptors::raftPeer)
                         .toList();
-        long otherWitnesses =
-                replica.query(RaftGroup::followersWithDiskSpace, otherPeers).stream()
-                        .filter(peer -> peer.storeId() != receiverStoreId)
-                        .count();
-        return otherWitnesses >= Math.max(1, replica.descriptor().getPeersCount() / 2)
-                && (replica.isElected() || !replica.query(RaftGroup::hasLostQuorum, true))
-                && !replica.mergePhase().isFrozen();
+        return replica.query(RaftGroup::followersWithDiskSpace, otherPeers).stream()
+                .filter(peer -> peer.storeId() != receiverStoreId)
+                .count();
+    }
+
+    /** A live peer that has missed the check may be removed after this snapshot, so retry. */
+    private boolean isFinal(Verdict verdict) {
+        return verdict == Verdict.UNCONFIRMED
+                ? otherWitnesses() < replica.descriptor().getPeersCount() - 1
+                : verdict != Verdict.INCOMPLETE;
     }
 
     private void compare(long checkId) {
@@ -120,8 +131,8 @@ final class ExportCheck extends Procedure<Boolean> {
                 replica.checksum(checkId)
                         .thenComposeAsync(own -> checker.compare(replica, own), loop)
                         .thenAccept(verdict -> {
-                            if (verdict != Verdict.INCOMPLETE) {
-                                hasVerdict.complete(true);
+                            if (isFinal(verdict)) {
+                                isConfirmed.complete(verdict == Verdict.CONSISTENT);
                             }
                         })
                         .whenCompleteAsync(

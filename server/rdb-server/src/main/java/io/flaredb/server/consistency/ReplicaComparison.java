@@ -1,6 +1,10 @@
 package io.flaredb.server.consistency;
 
+import static java.util.Objects.requireNonNull;
+import static java.util.function.Predicate.not;
+
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.control.ControlLoop;
@@ -17,6 +21,9 @@ import org.jspecify.annotations.Nullable;
  * Compares the checksum of this store's replica with those of its peers, until a majority of the
  * peers has the same one. Each replica does this for itself, so a check needs no coordinator, and a
  * damaged leader cannot condemn a follower.
+ *
+ * <p>An unchecked copy would repeat the damage of its source, so it can contradict a peer, but does
+ * not count towards a majority.
  */
 final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
     private enum State {
@@ -25,8 +32,10 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
 
     /** The relation of the replica's checksum to the others. */
     enum Verdict {
-        /** A majority has the same checksum. */
+        /** A majority has the same checksum, or all peers have. */
         CONSISTENT,
+        /** No checksum differs, but a majority agrees only if unchecked copies are counted. */
+        UNCONFIRMED,
         /** A majority has another checksum. */
         MINORITY,
         /** Checksums differ, and none is known to have a majority. */
@@ -39,14 +48,16 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
      * The result of a comparison.
      *
      * @param differing the majority if there is one; otherwise all peers with another checksum
+     * @param uncheckedCopies the peers that have responded but are not counted
      */
-    record Outcome(Verdict verdict, List<Peer> differing) {}
+    record Outcome(Verdict verdict, List<Peer> differing, List<Peer> uncheckedCopies) {}
 
     private final StoreAdminClient otherStores;
     private final ChecksumResults.Result own;
     private final RegionPeer replica;
     private final List<Peer> peers;
     private final Map<Long, List<Peer>> peersByChecksum = new HashMap<>();
+    private final List<Peer> uncheckedCopies = new ArrayList<>();
     private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
     private int responses;
 
@@ -66,41 +77,62 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
     @Override
     protected void begin() {
         enter(State.FETCHING, outcome, this::finish);
-        onResponse(replica.self(), own.checksum().checksum());
+        onResponse(replica.self(), own.toResponse());
         for (Peer peer : peers) {
             if (!peer.equals(replica.self())) {
-                CompletableFuture<Long> call =
+                CompletableFuture<GetHashResponse> call =
                         otherStores.checksum(replica.id(), peer, own.checkId());
-                call.whenCompleteAsync((checksum, failure) -> onResponse(peer, checksum), loop);
+                call.whenCompleteAsync((response, failure) -> onResponse(peer, response), loop);
                 outcome.thenRun(() -> call.cancel(false));
             }
         }
     }
 
-    /** Counts a peer's checksum, which is null if the call has failed. */
-    private void onResponse(Peer peer, @Nullable Long checksum) {
+    /** Counts a peer's response, which is null if the call has failed. */
+    private void onResponse(Peer peer, @Nullable GetHashResponse response) {
         responses++;
-        if (checksum != null) {
-            count(peer, checksum);
+        if (response != null) {
+            count(peer, response);
         }
         if (responses >= peers.size()) {
-            peersByChecksum.remove(own.checksum().checksum());
+            List<Peer> agreeing = requireNonNull(peersByChecksum.remove(own.checksum().checksum()));
             List<Peer> differing = peersByChecksum.values().stream().flatMap(List::stream).toList();
-            outcome.complete(
-                    new Outcome(
-                            differing.isEmpty() ? Verdict.INCOMPLETE : Verdict.NO_MAJORITY,
-                            differing));
+            decide(differing.isEmpty() ? verdictOf(agreeing) : Verdict.NO_MAJORITY, differing);
         }
     }
 
-    private void count(Peer peer, long checksum) {
-        List<Peer> agreeing = peersByChecksum.computeIfAbsent(checksum, key -> new ArrayList<>());
+    private void count(Peer peer, GetHashResponse response) {
+        List<Peer> agreeing =
+                peersByChecksum.computeIfAbsent(response.getChecksum(), _ -> new ArrayList<>());
         agreeing.add(peer);
-        if (agreeing.size() > peers.size() / 2) {
-            outcome.complete(
-                    agreeing.contains(replica.self())
-                            ? new Outcome(Verdict.CONSISTENT, List.of())
-                            : new Outcome(Verdict.MINORITY, List.copyOf(agreeing)));
+        if (response.getUncheckedCopy()) {
+            uncheckedCopies.add(peer);
         }
+        List<Peer> counted = agreeing.stream().filter(not(uncheckedCopies::contains)).toList();
+        if (isMajority(counted) && agreeing.contains(replica.self())) {
+            decide(Verdict.CONSISTENT, List.of());
+        } else if (isMajority(counted)) {
+            decide(Verdict.MINORITY, counted);
+        }
+    }
+
+    /** Unchecked copies do not end a dispute with a peer that has not responded. */
+    private Verdict verdictOf(List<Peer> agreeing) {
+        if (agreeing.size() >= peers.size()) {
+            return Verdict.CONSISTENT;
+        }
+        List<Long> storeIds = agreeing.stream().map(Peer::getStoreId).toList();
+        return isMajority(agreeing) && storeIds.containsAll(replica.differingStoreIds())
+                ? Verdict.UNCONFIRMED
+                : Verdict.INCOMPLETE;
+    }
+
+    private boolean isMajority(List<Peer> group) {
+        return group.size() > peers.size() / 2;
+    }
+
+    /** Only the first call has an effect. */
+    private void decide(Verdict verdict, List<Peer> differing) {
+        outcome.complete(new Outcome(verdict, differing, List.copyOf(uncheckedCopies)));
     }
 }

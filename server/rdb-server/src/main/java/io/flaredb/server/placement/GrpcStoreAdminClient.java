@@ -187,7 +187,7 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
     }
 
     @Override
-    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
+    public CompletableFuture<GetHashResponse> checksum(RegionId region, Peer peer, long checkId) {
         var request = GetHashRequest.newBuilder().setPeer(peer).setCheckId(checkId);
         request.getContextBuilder().setClusterId(clusterId).setRegionId(region.value());
         return start(
@@ -197,7 +197,7 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                     if (response.hasRegionError()) {
                         throw new ChangeRejectedException("the store does not have the peer");
                     }
-                    return response.getChecksum();
+                    return response;
                 });
     }
 

@@ -80,7 +80,7 @@ public final class PeerRegistry {
 
     private volatile BiConsumer<RegionPeer, ChecksumResults.Result> onChecksum =
             (peer, result) -> {};
-    private volatile BiFunction<RegionPeer, Long, CompletableFuture<?>> exportCheck =
+    private volatile BiFunction<RegionPeer, Long, CompletableFuture<Boolean>> exportCheck =
             (peer, receiverStoreId) -> CompletableFuture.completedFuture(true);
 
     /** Makes a split atomic for overlap checks. */
@@ -202,7 +202,7 @@ public final class PeerRegistry {
     }
 
     /** Sets the implementation of {@link io.flaredb.raft.StateMachine#checkBeforeExport}. */
-    public void setExportCheck(BiFunction<RegionPeer, Long, CompletableFuture<?>> check) {
+    public void setExportCheck(BiFunction<RegionPeer, Long, CompletableFuture<Boolean>> check) {
         exportCheck = check;
     }
 

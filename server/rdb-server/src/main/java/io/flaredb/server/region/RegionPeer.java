@@ -215,7 +215,7 @@ public final class RegionPeer {
         return self;
     }
 
-    ChecksumResults checksums() {
+    public ChecksumResults checksums() {
         return checksums;
     }
 

@@ -269,13 +269,7 @@ public final class RegionService extends FlareRegionImplBase {
                     if (request.hasPeer() && !request.getPeer().equals(region.self())) {
                         throw RegionErrors.regionNotFound(region.id().value());
                     }
-                    var result = awaitChecksum(region, request.getCheckId(), call);
-                    return GetHashResponse.newBuilder()
-                            .setIndex(result.index())
-                            .setChecksum(result.checksum().checksum())
-                            .setRawKeys(result.checksum().rawKeys())
-                            .setCasKeys(result.checksum().casKeys())
-                            .build();
+                    return awaitChecksum(region, request.getCheckId(), call).toResponse();
                 });
     }
 

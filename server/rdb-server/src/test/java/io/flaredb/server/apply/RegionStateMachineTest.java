@@ -23,9 +23,11 @@ import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionBounds;
+import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -105,7 +107,7 @@ class RegionStateMachineTest {
                         clock,
                         new SnapshotPins(engine, REGION, clock),
                         gate,
-                        CompletableFuture::completedFuture,
+                        _ -> CompletableFuture.completedFuture(true),
                         List::of,
                         new NoNeighbors(),
                         () -> {}));
@@ -144,6 +146,31 @@ class RegionStateMachineTest {
         run(new RaftCommand.ComputeHash(newest + 1));
         assertThat(Objects.requireNonNull(checks.find(newest + 1)).join().index())
                 .isEqualTo(newest + 1);
+    }
+
+    /** A split and a merge can restore the range, with the keys of an unchecked copy. */
+    @Test
+    void onlyAConfirmationInTheCurrentEpochClearsTheMarkOfAnUncheckedCopy() {
+        checks.confirm(check());
+        run(new RaftCommand.ChangeRange(new RegionBounds(3, KeyRange.ALL)));
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            batch.set(RegionVariable.UNCHECKED_COPY, 1);
+            batch.commit();
+        }
+
+        ChecksumResults.Result marked = check();
+        assertThat(marked.isUncheckedCopy()).isTrue();
+
+        checks.confirm(marked);
+        ChecksumResults.Result cleared = check();
+        assertThat(cleared.isUncheckedCopy()).isFalse();
+        assertThat(cleared.checksum()).isEqualTo(marked.checksum());
+    }
+
+    private ChecksumResults.Result check() {
+        long checkId = index;
+        run(new RaftCommand.ComputeHash(checkId));
+        return Objects.requireNonNull(checks.find(checkId)).join();
     }
 
     private List<ApplyResult> run(RaftCommand... entries) {

@@ -3,6 +3,7 @@ package io.flaredb.server.change;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.storage.RegionId;
@@ -66,8 +67,8 @@ final class FakeStoreAdmin implements StoreAdminClient {
     }
 
     @Override
-    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
-        return CompletableFuture.completedFuture(0L);
+    public CompletableFuture<GetHashResponse> checksum(RegionId region, Peer peer, long checkId) {
+        return CompletableFuture.completedFuture(GetHashResponse.getDefaultInstance());
     }
 
     @Override

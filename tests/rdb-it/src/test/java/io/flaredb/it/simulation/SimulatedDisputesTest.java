@@ -9,7 +9,9 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
 /** Replicas that differ while no majority agrees. */
@@ -160,6 +162,136 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     followers.getFirst().restart();
 
                     runUntil(() -> count("snapshot installed") == 1);
+                    assertThat(cluster.world.nowNanos() - startNanos).isLessThan(8 * SECOND);
+                });
+    }
+
+    /**
+     * Restores the quorum with an unchecked snapshot of a leader, while one follower is down.
+     *
+     * @return the follower that is down
+     */
+    private SimulatedStore sendUncheckedSnapshot(Consumer<RegionPeer> beforeSnapshot) {
+        pauseSchedulers();
+        cluster.setCheckPeriod(Duration.ofDays(1));
+        cluster.stores.forEach(store -> store.crash(SECOND));
+        cluster.world.run(30 * SECOND);
+        RegionPeer leader = leaderOf("a");
+        List<SimulatedStore> followers = followersOf(leader);
+        followers.getFirst().crash(FOREVER);
+        compactLog("a");
+        cluster.world.run(SECOND);
+        followers.getLast().crash(FOREVER);
+        beforeSnapshot.accept(leader);
+        followers.getFirst().restart();
+        runUntil(() -> count("snapshot installed") == 1);
+        put("a");
+        return followers.getLast();
+    }
+
+    @Test
+    void uncheckedCopyOfADamagedLeaderDoesNotOutvoteTheHealthyReplica() {
+        simulate(
+                3,
+                () -> {
+                    SimulatedStore healthy = sendUncheckedSnapshot(cluster.damage::inject);
+                    List<SimulatedStore> wrong =
+                            cluster.stores.stream().filter(SimulatedStore::isUp).toList();
+                    cluster.world.run(30 * SECOND);
+                    wrong.forEach(store -> store.crash(SECOND));
+                    cluster.world.run(30 * SECOND);
+
+                    healthy.restart();
+
+                    assertNothingIsCopied();
+                    assertThat(cluster.stores)
+                            .allMatch(store -> !store.node().inconsistencies().isEmpty());
+
+                    lead("a", healthy.id());
+                    wrong.forEach(store -> removePeer("a", store.id()));
+                    SimulationRun.awaitConvergence(cluster, List.of());
+                    assertThat(count("operator resolves a dispute")).isZero();
+                    assertThat(cluster.stores).noneMatch(cluster.damage::isOn);
+                });
+    }
+
+    @Test
+    void childOfAnUncheckedCopyDoesNotOutvoteTheHealthyReplica() {
+        simulate(
+                3,
+                () -> {
+                    SimulatedStore healthy = sendUncheckedSnapshot(cluster.damage::inject);
+                    complete(split(" ")); // below the damaged key
+
+                    healthy.restart();
+
+                    assertNothingIsCopied();
+                    assertThat(leaderOf("a").differingStoreIds()).containsExactly(healthy.id());
+                });
+    }
+
+    @Test
+    void disputeWithAnUncheckedCopyContinuesWhileTheHealthyReplicaIsDown() {
+        simulate(
+                3,
+                () -> {
+                    SimulatedStore healthy = sendUncheckedSnapshot(cluster.damage::inject);
+                    healthy.restart();
+                    assertNothingIsCopied();
+
+                    healthy.crash(FOREVER);
+                    compactLog("a");
+                    cluster.world.run(60 * SECOND);
+                    healthy.restart();
+
+                    assertNothingIsCopied();
+                    assertThat(cluster.damage.isOn(healthy)).isFalse();
+                });
+    }
+
+    @Test
+    void uncheckedCopyCountsAgainAfterAllReplicasHaveAgreed() {
+        simulate(
+                3,
+                () -> {
+                    SimulatedStore stopped = sendUncheckedSnapshot(_ -> {});
+                    stopped.restart();
+                    cluster.world.run(360 * SECOND);
+
+                    damage(stopped, "a");
+                    complete(leaderOf("a").propose(new RaftCommand.ComputeHash(1)));
+
+                    runUntil(() -> count("replica rebuilt") == 1 && !cluster.damage.isPending());
+                });
+    }
+
+    @Test
+    void uncheckedCopyIsRarelyCheckedWhileTheThirdReplicaIsDown() {
+        simulate(
+                3,
+                () -> {
+                    sendUncheckedSnapshot(_ -> {});
+                    cluster.world.run(60 * SECOND);
+                    long before = count("ReplicaComparison FINISHED");
+
+                    cluster.world.run(180 * SECOND);
+
+                    assertThat(count("ReplicaComparison FINISHED")).isPositive().isEqualTo(before);
+                });
+    }
+
+    @Test
+    void agreementWithAnUncheckedCopyDoesNotDelayTheNextSnapshot() {
+        simulate(
+                3,
+                () -> {
+                    SimulatedStore stopped = sendUncheckedSnapshot(_ -> {});
+                    compactLog("a");
+                    long startNanos = cluster.world.nowNanos();
+
+                    stopped.restart();
+
+                    runUntil(() -> count("snapshot installed") == 2);
                     assertThat(cluster.world.nowNanos() - startNanos).isLessThan(8 * SECOND);
                 });
     }

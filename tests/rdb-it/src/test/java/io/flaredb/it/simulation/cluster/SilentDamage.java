@@ -44,14 +44,18 @@ public final class SilentDamage {
         }
     }
 
+    /** Returns whether a store has the damage. */
+    public boolean isOn(SimulatedStore store) {
+        return key != null && store.node().engine().get(key) != null;
+    }
+
     /** Returns whether some replicas have the damage, and others do not. */
     public boolean isPending() {
         Bytes damaged = key;
         return damaged != null
                 && cluster.replicas().stream()
                                 .filter(each -> each.range().contains(damaged))
-                                .map(each ->
-                                        cluster.storeOf(each).node().engine().get(damaged) == null)
+                                .map(each -> isOn(cluster.storeOf(each)))
                                 .distinct()
                                 .count()
                         > 1;

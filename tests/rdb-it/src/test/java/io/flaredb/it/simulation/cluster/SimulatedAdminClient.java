@@ -9,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.change.StoreAdminClient;
@@ -99,7 +100,7 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
     }
 
     @Override
-    public CompletableFuture<Long> checksum(RegionId region, Peer peer, long checkId) {
+    public CompletableFuture<GetHashResponse> checksum(RegionId region, Peer peer, long checkId) {
         return call(
                 "checksum",
                 peer.getStoreId(),
@@ -114,7 +115,7 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
                                     throw new ChangeRejectedException(
                                             "the peer has no checksum", null);
                                 }
-                                return result.checksum().checksum();
+                                return result.toResponse();
                             });
                 });
     }

@@ -33,7 +33,7 @@ public final class SimulatedCluster implements AutoCloseable {
     public final List<SimulatedStore> stores = new ArrayList<>();
 
     public final SilentDamage damage = new SilentDamage(this);
-    final Duration checkPeriod;
+    Duration checkPeriod;
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
@@ -68,6 +68,11 @@ public final class SimulatedCluster implements AutoCloseable {
         for (int id = 1; id <= storeCount; id++) {
             stores.add(new SimulatedStore(this, id));
         }
+    }
+
+    /** Sets the period of the consistency checks for the stores that start later. */
+    public void setCheckPeriod(Duration period) {
+        checkPeriod = period;
     }
 
     private static WatchLimits chooseWatchLimits(World world) {

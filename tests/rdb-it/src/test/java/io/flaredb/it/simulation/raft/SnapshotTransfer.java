@@ -5,7 +5,6 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.world.World;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftPeer;
@@ -16,6 +15,7 @@ import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -88,7 +88,8 @@ final class SnapshotTransfer {
                 index, group.log.termAt(index), group.log.configurationAt(index).voters());
     }
 
-    private CompletableFuture<Export> export(long minIndex, long recoveringStoreId) {
+    private CompletableFuture<Export> export(
+            long minIndex, long recoveringStoreId, boolean isChecked) {
         CompletableFuture<?> saved =
                 group.log.snapshot().index() >= minIndex
                         ? CompletableFuture.completedFuture(null)
@@ -102,10 +103,12 @@ final class SnapshotTransfer {
                 throw new GroupBusyException("the replica is behind");
             }
             StateMachine<?> machine = group.applier.machine;
+            SnapshotFiles files =
+                    storage.export(
+                            group.region(), machine.range(), world.newDirectory(), () -> false);
             return new Export(
                     group.log.snapshot(),
-                    storage.export(
-                            group.region(), machine.range(), world.newDirectory(), () -> false),
+                    isChecked ? files : files.asUnchecked(),
                     machine.snapshotMetadata());
         });
     }
@@ -120,7 +123,7 @@ final class SnapshotTransfer {
                                 task);
         return checkSource(from)
                 .thenComposeAsync(
-                        checked ->
+                        isChecked ->
                                 group.host.call(
                                         group.region(),
                                         from,
@@ -129,7 +132,8 @@ final class SnapshotTransfer {
                                                         minIndex,
                                                         group.isRunning()
                                                                 ? 0
-                                                                : group.self().storeId())),
+                                                                : group.self().storeId(),
+                                                        isChecked)),
                         group.process)
                 .thenApply(this::check)
                 .thenApplyAsync(this::check, download)
@@ -137,7 +141,7 @@ final class SnapshotTransfer {
     }
 
     /** The check can outlast the timeout of a call, so the call only starts it. */
-    private CompletableFuture<?> checkSource(RaftPeer from) {
+    private CompletableFuture<Boolean> checkSource(RaftPeer from) {
         long receiver = group.self().storeId();
         return group.host
                 .call(
@@ -148,12 +152,14 @@ final class SnapshotTransfer {
                                         source.applier.machine.checkBeforeExport(receiver)))
                 .thenCompose(check ->
                         group.process.completeOnTimeout(
-                                Futures.thenReturn(check, true), false, SOURCE_CRASH_TIMEOUT))
+                                check.thenApply(Optional::of),
+                                Optional.<Boolean>empty(),
+                                SOURCE_CRASH_TIMEOUT))
                 .handle((isChecked, failure) -> {
-                    if (failure != null || !isChecked) {
+                    if (failure != null || isChecked.isEmpty()) {
                         throw new GroupBusyException("the source has failed");
                     }
-                    return true;
+                    return isChecked.get();
                 });
     }
 
