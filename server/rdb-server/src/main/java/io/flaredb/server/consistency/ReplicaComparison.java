@@ -73,13 +73,19 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
         this.peers = replica.descriptor().getPeersList();
     }
 
-    /** Asks all peers at once, because one that is down or behind may take long to respond. */
+    /**
+     * Asks all peers at once, because one that is behind may take long to respond. A leader skips
+     * those that miss its heartbeats, because a snapshot may be waiting for the verdict.
+     */
     @Override
     protected void begin() {
         enter(State.FETCHING, outcome, this::finish);
         onResponse(replica.self(), own.toResponse());
+        List<Long> unresponsive = replica.unresponsivePeerIds();
         for (Peer peer : peers) {
-            if (!peer.equals(replica.self())) {
+            if (unresponsive.contains(peer.getId())) {
+                onResponse(peer, null);
+            } else if (!peer.equals(replica.self())) {
                 CompletableFuture<GetHashResponse> call =
                         otherStores.checksum(replica.id(), peer, own.checkId());
                 call.whenCompleteAsync((response, failure) -> onResponse(peer, response), loop);

@@ -25,6 +25,13 @@ class SimulatedDisputesTest extends SimulatedScenario {
                 .toList();
     }
 
+    private SimulatedStore spareStore() {
+        return cluster.stores.stream()
+                .filter(store -> store.replicas().isEmpty())
+                .findFirst()
+                .orElseThrow();
+    }
+
     private void damage(SimulatedStore store, String key) {
         RegionId region = leaderOf(key).id();
         store.replicas().stream()
@@ -109,11 +116,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     pauseSchedulers();
                     compactLog("a");
                     RegionPeer leader = leaderOf("a");
-                    SimulatedStore spare =
-                            cluster.stores.stream()
-                                    .filter(store -> store.replicas().isEmpty())
-                                    .findFirst()
-                                    .orElseThrow();
+                    SimulatedStore spare = spareStore();
                     cluster.damage.inject(leader);
 
                     complete(Futures.settled(addPeer("a", spare.id())));
@@ -277,6 +280,26 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     cluster.world.run(180 * SECOND);
 
                     assertThat(count("ReplicaComparison FINISHED")).isPositive().isEqualTo(before);
+                });
+    }
+
+    @Test
+    void repairBesideAnUncheckedCopyDoesNotWaitForAFrozenStore() {
+        simulate(
+                4,
+                () -> {
+                    SimulatedStore frozen = sendUncheckedSnapshot(_ -> {});
+                    setPaused("repair", true);
+                    frozen.restart();
+                    runUntil(frozen::isUp);
+                    frozen.process().pause(FOREVER);
+                    cluster.world.run(30 * SECOND);
+                    long startNanos = cluster.world.nowNanos();
+
+                    complete(addPeer("a", spareStore().id()));
+
+                    assertThat(count("snapshot installed")).isEqualTo(2);
+                    assertThat(cluster.world.nowNanos() - startNanos).isLessThan(4 * SECOND);
                 });
     }
 
