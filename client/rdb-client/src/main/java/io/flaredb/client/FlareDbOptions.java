@@ -1,7 +1,6 @@
 package io.flaredb.client;
 
 import io.flaredb.client.metrics.ClientMetrics;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
@@ -76,7 +75,7 @@ public final class FlareDbOptions {
         return new FlareDbOptions(
                 Duration.ofSeconds(5),
                 1 << 16,
-                Futures.commonPool(),
+                ForkJoinPool.commonPool(),
                 PLAINTEXT,
                 null,
                 ClientMetrics.NONE,

@@ -1,6 +1,7 @@
 package io.flaredb.raft.group;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.net.flow.Futures;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -52,11 +53,7 @@ public final class ReadIndexBatcher {
                 .get()
                 .whenComplete((index, failure) -> {
                     sendNextBatch(); // first, so that the next request overlaps with these reads
-                    if (failure == null) {
-                        batch.complete(index);
-                    } else {
-                        batch.completeExceptionally(failure);
-                    }
+                    Futures.complete(batch, index, failure);
                 });
     }
 

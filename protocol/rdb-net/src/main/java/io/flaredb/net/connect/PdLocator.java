@@ -307,11 +307,7 @@ public final class PdLocator {
                     synchronized (this) {
                         inFlight.remove(address);
                     }
-                    if (error == null) {
-                        result.complete(info);
-                    } else {
-                        result.completeExceptionally(error);
-                    }
+                    Futures.complete(result, info, error);
                 });
         return result;
     }

@@ -22,9 +22,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Helpers for starting, completing and waiting for {@link CompletableFuture}s. */
 public final class Futures {
-    private static final String COMMON_PARALLELISM =
-            "java.util.concurrent.ForkJoinPool.common.parallelism";
-
     private Futures() {}
 
     /** Starts an asynchronous task and converts anything that it throws into a failed future. */
@@ -177,7 +174,7 @@ public final class Futures {
             executor.execute(completion);
         } catch (Throwable rejected) {
             try {
-                commonPool().execute(completion);
+                ForkJoinPool.commonPool().execute(completion);
             } catch (RuntimeException | Error noThread) {
                 completion.run();
             }
@@ -198,16 +195,6 @@ public final class Futures {
                         executor,
                         () -> complete(result, value, error == null ? null : unwrap(error))));
         return result;
-    }
-
-    /**
-     * Returns the common pool, or a thread-per-task executor if its parallelism is set to 0. Before
-     * Java 25, such a pool accepts tasks but never runs them.
-     */
-    public static Executor commonPool() {
-        return "0".equals(System.getProperty(COMMON_PARALLELISM)) // getParallelism() reports 1
-                ? new CompletableFuture<Void>().defaultExecutor()
-                : ForkJoinPool.commonPool();
     }
 
     /**

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListSet;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -120,7 +121,7 @@ final class HealthCheck {
                             probed.put(region.id(), failure);
                             return probeNext(pending, lastStart);
                         },
-                        Futures.commonPool());
+                        ForkJoinPool.commonPool());
     }
 
     /** Leaves time for the steps that follow a failed probe. */

@@ -89,9 +89,7 @@ public final class CallbackPool implements Executor, AutoCloseable {
         if (threads == maxThreads) {
             return false;
         }
-        Thread thread = new Thread(() -> work(false), name);
-        thread.setDaemon(true);
-        thread.start();
+        Thread.ofPlatform().daemon().name(name).start(() -> work(false));
         threads++;
         return true;
     }

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.recipe;
 
-import com.google.common.util.concurrent.ThreadFactoryBuilder;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import java.util.Queue;
@@ -36,10 +35,7 @@ final class CoordinationLoop {
                     1,
                     TimeUnit.SECONDS,
                     new LinkedBlockingQueue<>(),
-                    new ThreadFactoryBuilder()
-                            .setNameFormat("flaredb-lock-backlog")
-                            .setDaemon(true)
-                            .build());
+                    Thread.ofPlatform().daemon().name("flaredb-lock-backlog").factory());
 
     // Each task stems from a response, a watch event or a timer, and all of these are bounded.
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();

@@ -100,11 +100,7 @@ public final class WatchManager implements AutoCloseable {
                         1,
                         TimeUnit.MINUTES,
                         new LinkedBlockingQueue<>(),
-                        task -> {
-                            Thread thread = new Thread(task, name);
-                            thread.setDaemon(true);
-                            return thread;
-                        });
+                        Thread.ofPlatform().daemon().name(name).factory());
         pool.allowCoreThreadTimeOut(true);
         return pool;
     }
