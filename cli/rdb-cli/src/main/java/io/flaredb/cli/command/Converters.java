@@ -193,7 +193,7 @@ public final class Converters {
         }
         throw invalid(
                 text,
-                "%sa size between %s and %s (units: KiB, MiB, GiB; for example 256MiB)"
+                "%sa size between %s and %s (a whole number of KiB, MiB or GiB)"
                         .formatted(zero, min, max));
     }
 

@@ -125,6 +125,11 @@ public abstract class DaemonCommand implements Callable<Integer> {
                 Runtime.getRuntime().availableProcessors(),
                 Runtime.getRuntime().maxMemory() >> 20);
         LOG.info("configuration: {}", configuration.summary());
+        if (Runtime.getRuntime().maxMemory() > memoryBytes / 2) {
+            LOG.warn(
+                    "the maximum heap is more than half of --memory, which this server may therefore exceed;"
+                            + " remove the JVM's heap flags, and do not pass the setting through a pipe");
+        }
     }
 
     private ExitCode run(CliEnvironment environment, Configuration configuration, Daemon daemon) {

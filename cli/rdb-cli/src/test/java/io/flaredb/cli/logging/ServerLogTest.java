@@ -192,6 +192,25 @@ class ServerLogTest {
                 .allMatch(line -> line.contains(" INFO "));
     }
 
+    /** The test's JVM has a heap of 1 GiB. */
+    @Test
+    void warnsIfTheHeapIsTooLargeForTheConfiguredMemory() throws Exception {
+        try (InProcessDaemon pd =
+                InProcessDaemon.startLoggingTo(
+                        new PrintStream(err),
+                        "pd",
+                        "--data-dir=" + directory,
+                        "--addr=127.0.0.1:0",
+                        "--http-addr=127.0.0.1:0",
+                        "--memory=512MiB")) {
+            await().atMost(InProcessDaemon.DEADLINE)
+                    .until(() -> err.toString(UTF_8).contains("serving: "));
+            assertThat(pd.stop()).isZero();
+        }
+
+        assertThat(err.toString(UTF_8)).contains("the maximum heap is more than half of --memory");
+    }
+
     private static List<JsonObject> parse(String log) {
         return log.lines().map(line -> JsonParser.parseString(line).getAsJsonObject()).toList();
     }
