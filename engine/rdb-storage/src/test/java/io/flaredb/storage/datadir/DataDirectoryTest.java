@@ -123,14 +123,14 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {15, 17})
+    @ValueSource(ints = {16, 18})
     void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
         var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 16");
+                "has format " + version + ", but this version of FlareDB supports only format 17");
         assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 
