@@ -769,7 +769,7 @@
       </properties>
       <modules>
         <module>tools/compare</module>
-        <module>tests/boot3-application</module>
+        <module>tests/spring-boot-application</module>
       </modules>
     </profile>
     <profile>
@@ -859,7 +859,7 @@
       <modules>
         <module>tools/compare</module>
         <module>tools/compare-rheakv</module>
-        <module>tests/boot3-application</module>
+        <module>tests/spring-boot-application</module>
       </modules>
     </profile>
   </profiles>

@@ -14,7 +14,6 @@ java_version_in() {
         case $line in
             JAVA_VERSION=*)
                 line=${line#*\"}
-                line=${line#1.} # Java 8 and older report 1.x
                 echo "${line%%[!0-9]*}"
                 return 0
                 ;;

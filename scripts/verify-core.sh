@@ -73,7 +73,7 @@ fail() {
 # Runs a client command. Stores its standard output in $output and its exit code in $code.
 client() {
     code=0
-    output=$("$flaredb" --pd "$pd_addr" --timeout 20s "$@" 2>"$work/client.err") || code=$?
+    output=$("$flaredb" --endpoints "$pd_addr" --timeout 20s "$@" 2>"$work/client.err") || code=$?
 }
 
 # Runs a client command and fails unless it succeeds with the output $1.
@@ -105,7 +105,7 @@ start_pd() {
 }
 
 start_server() {
-    "$flaredb" server --data-dir "$work/server" --addr "$1" --pd "$pd_addr" \
+    "$flaredb" server --data-dir "$work/server" --addr "$1" --endpoints "$pd_addr" \
         >"$work/server.out" 2>"$work/server.err" &
     server_pid=$!
     await_ready server "$server_pid"

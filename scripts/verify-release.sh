@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the directory that scripts/release.sh has built, and tests a Spring Boot 3 application that
+# Checks the directory that scripts/release.sh has built, and tests a Spring Boot application that
 # takes FlareDB only from there. FLAREDB_JAVA_HOME selects the application's JDK.
 #
 #   scripts/verify-release.sh [DIRECTORY]        default: target/release
@@ -43,9 +43,9 @@ for group in "$cached"/* "$cached"/io/*; do
         *) ln -s "$group" "$work/repository/${group#"$cached"/}" ;;
     esac
 done
-cp -R "$root/tests/boot3-application/src" "$work/application"
+cp -R "$root/tests/spring-boot-application/src" "$work/application"
 repository="<repository><id>flaredb</id><url>file://$release/maven</url></repository>"
-pom=$(<"$root/tests/boot3-application/pom.xml")
+pom=$(<"$root/tests/spring-boot-application/pom.xml")
 echo "${pom%</project>}<repositories>$repository</repositories></project>" >"$work/application/pom.xml"
 (maven "$work/application" -Dmaven.repo.local="$work/repository" test)
 grep -h '^Tests run' "$work"/application/target/surefire-reports/*.txt || fail "no test has run"

@@ -2,12 +2,13 @@
 # Runs the YCSB 0.17.0 core workloads against FlareDB's raw keys and CAS keys. The records are loaded
 # before each workload.
 #
-#   scripts/ycsb.sh [--pd HOST:PORT] [--binding raw,cas] [--workload a,b,..] [--records N]
+#   scripts/ycsb.sh [--endpoints HOST:PORT] [--binding raw,cas] [--workload a,b,..] [--records N]
 #                   [--operations N] [--threads N] [--out DIR] [--no-build]
 #
 # Options, with defaults in parentheses:
 #
-#   --pd HOST:PORT   the cluster's placement driver (a temporary `flaredb dev` cluster with its data
+#   --endpoints HOST:PORT
+#                    a node or a placement driver (a temporary `flaredb dev` cluster with its data
 #                    under TMPDIR or /var/tmp)
 #   --binding LIST   raw, cas (both)
 #   --workload LIST  a to f (all)
@@ -65,8 +66,8 @@ while [ $# -gt 0 ]; do
             shift
             continue
             ;;
-        --pd)
-            [[ ${2-} =~ ^.+:[0-9]+$ ]] || usage_error "--pd needs HOST:PORT"
+        --endpoints)
+            [[ ${2-} =~ ^.+:[0-9]+$ ]] || usage_error "--endpoints needs HOST:PORT"
             pd=$2
             ;;
         --binding)
@@ -132,7 +133,7 @@ if [ -z "$pd" ]; then
     [ -n "$pd" ] || fail "flaredb dev did not start, see $out/dev.log"
 fi
 # Fail fast; otherwise each YCSB thread would wait for its own timeout.
-bin/flaredb --pd "$pd" status >"$out/status" || fail "cannot reach the cluster at $pd"
+bin/flaredb --endpoints "$pd" status >"$out/status" || fail "cannot reach the cluster at $pd"
 
 # Prints the properties of workload $1.
 properties() {

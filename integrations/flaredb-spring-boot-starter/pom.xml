@@ -32,19 +32,6 @@
       <optional>true</optional>
     </dependency>
     <dependency>
-      <!-- The health API of Spring Boot 3, which is in another package. -->
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-actuator</artifactId>
-      <version>3.5.16</version>
-      <scope>provided</scope>
-      <exclusions>
-        <exclusion>
-          <groupId>*</groupId>
-          <artifactId>*</artifactId>
-        </exclusion>
-      </exclusions>
-    </dependency>
-    <dependency>
       <!-- Without it, javac warns about the annotations in spring-boot-health. -->
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-annotations</artifactId>

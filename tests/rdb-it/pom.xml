@@ -18,8 +18,6 @@
     <!-- Each test class starts its own processes, which saturate the CPU cores. -->
     <flaredb.test.classes>2</flaredb.test.classes>
     <log4j.version>2.25.3</log4j.version>
-    <older.grpc.version>1.68.1</older.grpc.version>
-    <older.protobuf.version>3.25.5</older.protobuf.version>
     <unsupported.grpc.version>1.58.0</unsupported.grpc.version>
     <unsupported.protobuf.version>3.19.6</unsupported.protobuf.version>
     <!-- The sizes of the crash and failover tests, and whether a missing tool fails a test. The
@@ -174,64 +172,6 @@
                 <artifactItem>
                   <groupId>com.alipay.sofa</groupId>
                   <artifactId>jraft-core</artifactId>
-                </artifactItem>
-              </artifactItems>
-            </configuration>
-          </execution>
-          <execution>
-            <!-- Downloads the older libraries that ClientCompatibilityIT runs against. -->
-            <id>older-libraries</id>
-            <phase>pre-integration-test</phase>
-            <goals>
-              <goal>copy</goal>
-            </goals>
-            <configuration>
-              <outputDirectory>${project.build.directory}/older-libraries</outputDirectory>
-              <artifactItems>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-api</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-context</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-core</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-netty-shaded</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-protobuf</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-protobuf-lite</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-stub</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>io.grpc</groupId>
-                  <artifactId>grpc-util</artifactId>
-                  <version>${older.grpc.version}</version>
-                </artifactItem>
-                <artifactItem>
-                  <groupId>com.google.protobuf</groupId>
-                  <artifactId>protobuf-java</artifactId>
-                  <version>${older.protobuf.version}</version>
                 </artifactItem>
               </artifactItems>
             </configuration>

@@ -106,7 +106,7 @@ final class AotTrainCommand implements Callable<Integer> {
     }
 
     private void run(HostAndPort pd, List<String> command) {
-        List<String> words = new ArrayList<>(List.of("--pd=" + pd));
+        List<String> words = new ArrayList<>(List.of("--endpoints=" + pd));
         words.addAll(command);
         CliEnvironment environment =
                 new CliEnvironment(

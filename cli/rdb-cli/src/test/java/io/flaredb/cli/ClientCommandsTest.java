@@ -35,7 +35,7 @@ class ClientCommandsTest {
                         "127.0.0.1:0",
                         "--addr",
                         "127.0.0.1:0");
-        env = Map.of("FLAREDB_PD", dev.ready("pd"));
+        env = Map.of("FLAREDB_ENDPOINTS", dev.ready("pd"));
     }
 
     @AfterAll
@@ -463,16 +463,18 @@ class ClientCommandsTest {
         assertSucceeds("6e\n", "--encoding", "utf8", "raw", "get", "6e656172", "--encoding", "hex");
         assertSucceeds("bg==\n", "raw", "--encoding", "base64", "get", "bmVhcg==");
         String pd = dev.ready("pd");
-        CliRun run = CliRun.flaredb("--pd", "127.0.0.1:1", "raw", "get", "near", "--pd", pd);
+        CliRun run =
+                CliRun.flaredb(
+                        "--endpoints", "127.0.0.1:1", "raw", "get", "near", "--endpoints", pd);
         assertThat(run.out()).isEqualTo("n\n");
     }
 
     @Test
     void reportsAnUnreachableCluster() {
-        CliRun text = CliRun.words("--pd 127.0.0.1:1 --timeout 100ms raw put k v");
+        CliRun text = CliRun.words("--endpoints 127.0.0.1:1 --timeout 100ms raw put k v");
         assertThat(text.err()).startsWith("flaredb: ").contains("127.0.0.1:1").hasLineCount(1);
         assertThat(text.exitCode()).isEqualTo(5);
-        CliRun json = CliRun.words("--pd 127.0.0.1:1 --timeout 100ms tso -o json");
+        CliRun json = CliRun.words("--endpoints 127.0.0.1:1 --timeout 100ms tso -o json");
         assertThat(json.out()).isEmpty();
         assertThat(json.err()).startsWith("{\"error\":\"unavailable\",\"message\":\"");
         assertThat(json.exitCode()).isEqualTo(5);

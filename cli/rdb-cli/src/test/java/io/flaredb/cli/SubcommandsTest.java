@@ -16,8 +16,8 @@ class SubcommandsTest {
             strings = {
                 "raw get cas",
                 "raw --help",
-                "--pd 127.0.0.1:1 raw get k",
-                "--pd=127.0.0.1:1 -o json raw get k",
+                "--endpoints 127.0.0.1:1 raw get k",
+                "--endpoints=127.0.0.1:1 -o json raw get k",
                 "--encoding status raw get k"
             })
     void registersOnlyTheRequestedCommand(String words) {
@@ -28,7 +28,7 @@ class SubcommandsTest {
     @ValueSource(
             strings = {
                 "",
-                "--pd",
+                "--endpoints",
                 "--help raw",
                 "help",
                 "help rwa",

@@ -41,8 +41,8 @@ dev -o text                            | unknown option '-o' (see flaredb dev --
 region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to or --token-file?
 bench leases --plot 5                  | unknown option '--plot' (see flaredb bench leases --help)
 dev --pd 127.0.0.1:2379                | unknown option '--pd'; did you mean --pd-addr? (see flaredb dev --help)
---pd 127.0.0.1:2379 dev --data-dir=/dev/null | '--pd' is not an option of dev (see flaredb dev --help)
---pd 127.0.0.1:2379 pd --data-dir=/dev/null | '--pd' is not an option of pd
+--endpoints 127.0.0.1:2379 dev --data-dir=/dev/null | '--endpoints' is not an option of dev (see flaredb dev --help)
+--endpoints 127.0.0.1:2379 pd --data-dir=/dev/null | '--endpoints' is not an option of pd
 -o text dev --data-dir=/dev/null       | '--output' is not an option of dev
 --timeout 1s server --data-dir=/dev/null | '--timeout' is not an option of server
 --encoding hex server --data-dir=/dev/null --initial-regions 40,80 | '--encoding' is not an option of server
@@ -84,13 +84,13 @@ status --timeout 0s                    | '--timeout': '0s' is not a duration bet
 status --timeout 1441m                 | '--timeout': '1441m' is not a duration between 1ms and 1440m
 status -o xml                          | '--output': 'xml' is not one of text, json
 status --encoding latin1               | '--encoding': 'latin1' is not one of utf8, hex, base64
-status --pd somewhere                  | --pd: address "somewhere" is not host:port, for example 127.0.0.1:2379
+status --endpoints somewhere           | --endpoints: address "somewhere" is not host:port, for example 127.0.0.1:2379
 status --endpoints a:1,,b:2            | --endpoints: address "" is not host:port
-status --endpoints a:1 --pd b:2        | --pd is an alias of --endpoints; give only one of them
-status --pd my_pd:2379                 | --pd: address "my_pd:2379": "my_pd" is neither an IP address nor a name of letters
-status --pd 127.0.0.1:99999            | address "127.0.0.1:99999": port must be between 1 and 65535
-status --pd 127.0.0.1:0                | address "127.0.0.1:0": port must be between 1 and 65535
-server --data-dir d --pd 127.0.0.1:0   | address "127.0.0.1:0": port must be between 1 and 65535
+status --pd a:1                        | unknown option '--pd'
+status --endpoints my_pd:2379          | --endpoints: address "my_pd:2379": "my_pd" is neither an IP address nor a name of letters
+status --endpoints 127.0.0.1:99999     | address "127.0.0.1:99999": port must be between 1 and 65535
+status --endpoints 127.0.0.1:0         | address "127.0.0.1:0": port must be between 1 and 65535
+server --data-dir d --endpoints 127.0.0.1:0 | address "127.0.0.1:0": port must be between 1 and 65535
 server --data-dir d --addr here        | '--addr': address "here" is not host:port
 server --data-dir=/dev/null --addr 0.0.0.0:20160 | '--addr': '0.0.0.0:20160' is not an address that clients and other stores can connect to
 server --data-dir=/dev/null --addr [::]:0 | '--addr': '[::]:0' is not an address that clients and other stores can connect to
@@ -219,12 +219,10 @@ completion csh                         | unexpected argument 'csh'
 
     @Test
     void namesTheInvalidEnvironmentVariable() {
-        Map<String, String> both = Map.of("FLAREDB_ENDPOINTS", "a:1,b", "FLAREDB_PD", "nowhere");
+        Map<String, String> endpoints = Map.of("FLAREDB_ENDPOINTS", "a:1,b");
         assertUsage(
-                CliRun.flaredb(both, new byte[0], "status"),
+                CliRun.flaredb(endpoints, new byte[0], "status"),
                 "invalid value for FLAREDB_ENDPOINTS: address \"b\" is not host:port");
-        CliRun pd = CliRun.flaredb(Map.of("FLAREDB_PD", "nowhere"), new byte[0], "status");
-        assertUsage(pd, "invalid value for FLAREDB_PD: address \"nowhere\" is not host:port");
         CliRun level = CliRun.flaredb(Map.of("FLAREDB_LOG_LEVEL", "loud"), new byte[0], "status");
         assertUsage(level, "invalid value for FLAREDB_LOG_LEVEL: 'loud' is not one of off, error");
     }

@@ -5,7 +5,6 @@ import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.TestInstance.Lifecycle;
@@ -107,7 +106,6 @@ final class FlareDbExtension
     }
 
     @Override
-    @SuppressWarnings("deprecation") // JUnit 5 has no computeIfAbsent
     public FlareDb resolveParameter(ParameterContext parameter, ExtensionContext context) {
         Optional<ExtensionContext> sharing = sharingClass(context);
         if (sharing.isEmpty() && context.getTestMethod().isEmpty()) {
@@ -121,13 +119,10 @@ final class FlareDbExtension
         }
         ExtensionContext owner = sharing.orElse(context);
         // A lookup also searches the parent contexts, so the key must identify the owner.
-        TemporaryStore store =
-                owner.getStore(NAMESPACE)
-                        .getOrComputeIfAbsent(
-                                owner.getUniqueId(),
-                                _ -> TemporaryStore.open(),
-                                TemporaryStore.class);
-        return Objects.requireNonNull(store).db();
+        return owner.getStore(NAMESPACE)
+                .computeIfAbsent(
+                        owner.getUniqueId(), _ -> TemporaryStore.open(), TemporaryStore.class)
+                .db();
     }
 
     /** Compares names, because Spring may not be on the class path. */

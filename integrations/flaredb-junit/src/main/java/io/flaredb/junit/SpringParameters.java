@@ -15,7 +15,7 @@ final class SpringParameters {
         return new SpringExtension().supportsParameter(parameter, context);
     }
 
-    /** Since Spring 7, the enclosing instances of a nested test get the beans of that test. */
+    /** By default, the enclosing instances of a nested test get the beans of that test. */
     static boolean injectsEnclosingInstancesFromTheTest(ExtensionContext context) {
         return new SpringExtension().getTestInstantiationExtensionContextScope(context.getRoot())
                 == ExtensionContextScope.TEST_METHOD;

@@ -9,12 +9,9 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import org.junit.jupiter.api.extension.ExtensionContext;
 
 /** An embedded store in a temporary directory, which is deleted when the store is closed. */
-@SuppressWarnings("deprecation") // JUnit can be configured to close only a CloseableResource
-record TemporaryStore(FlareDb db, Path directory)
-        implements AutoCloseable, ExtensionContext.Store.CloseableResource {
+record TemporaryStore(FlareDb db, Path directory) implements AutoCloseable {
     /** Longer than the client's default, so that a busy build machine does not fail a test. */
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 

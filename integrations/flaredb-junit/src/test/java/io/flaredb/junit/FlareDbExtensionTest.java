@@ -23,8 +23,6 @@ import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 import org.junit.platform.testkit.engine.EngineExecutionResults;
 import org.junit.platform.testkit.engine.EngineTestKit;
 
@@ -42,13 +40,9 @@ class FlareDbExtensionTest {
         assertPasses(PerClass.class, 3);
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"true", "false"})
-    void closesAndDeletesTheStoreOfAFailedTest(String closeAutoCloseables) {
+    @Test
+    void closesAndDeletesTheStoreOfAFailedTest() {
         engine(Failing.class)
-                .configurationParameter(
-                        "junit.jupiter.extensions.store.close.autocloseable.enabled",
-                        closeAutoCloseables)
                 .execute()
                 .testEvents()
                 .assertThatEvents()

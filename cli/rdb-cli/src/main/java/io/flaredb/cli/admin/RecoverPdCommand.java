@@ -4,8 +4,8 @@ import com.google.common.base.Strings;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.DenialCheck;
 import io.flaredb.cli.command.EndpointProbes;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.command.OutputCommand;
-import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.JsonFields;
@@ -68,7 +68,7 @@ final class RecoverPdCommand extends OutputCommand {
     @Option(names = "--confirm", description = "Execute the plan.")
     private boolean confirm;
 
-    @Mixin private PdOption pd;
+    @Mixin private EndpointsOption pd;
 
     @Override
     protected ExitCode run(Output output) {

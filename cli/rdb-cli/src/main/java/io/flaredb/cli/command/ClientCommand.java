@@ -12,7 +12,7 @@ import picocli.CommandLine.Mixin;
 /** Base class for commands that send requests to a cluster and write the result to stdout. */
 public abstract class ClientCommand extends OutputCommand {
 
-    @Mixin protected PdOption pd;
+    @Mixin protected EndpointsOption pd;
 
     @Override
     protected final ExitCode run(Output output) {

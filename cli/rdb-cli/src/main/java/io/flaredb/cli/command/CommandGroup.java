@@ -21,7 +21,7 @@ public abstract class CommandGroup implements Runnable {
 
     @Mixin private ClientOptions options;
 
-    @Mixin private PdOption pd;
+    @Mixin private EndpointsOption pd;
 
     @Override
     public final void run() {

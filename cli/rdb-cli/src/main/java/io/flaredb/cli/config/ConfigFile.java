@@ -12,7 +12,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import tools.jackson.core.JacksonException;
@@ -23,7 +22,7 @@ import tools.jackson.dataformat.toml.TomlMapper;
  * Reads a TOML configuration file, and converts its values to the syntax of the flags.
  *
  * @param command the server command, for error messages
- * @param keys the command's keys by name and by alias
+ * @param keys the command's keys by name
  */
 record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
     static final int MAX_BYTES = 1 << 20;
@@ -35,7 +34,7 @@ record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
      *     value has the wrong shape
      */
     List<Setting> read() {
-        Map<String, Setting> settings = new LinkedHashMap<>();
+        List<Setting> settings = new ArrayList<>();
         for (Map.Entry<String, JsonNode> entry : parse().properties()) {
             ConfigKey key = keys.get(entry.getKey());
             JsonNode value = entry.getValue();
@@ -45,13 +44,9 @@ record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
             if (key.isList() && value.isContainer() && value.isEmpty()) {
                 continue;
             }
-            Setting setting =
-                    new Setting(key, text(key, value), Setting.Layer.FILE, path.toString());
-            if (settings.put(key.name(), setting) != null) {
-                throw invalid("'" + key.name() + "' and its alias are both set; remove one");
-            }
+            settings.add(new Setting(key, text(key, value), Setting.Layer.FILE, path.toString()));
         }
-        return List.copyOf(settings.values());
+        return settings;
     }
 
     private JsonNode parse() {
@@ -117,8 +112,7 @@ record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
             return unknownKey(name + '.' + inner, value.path(inner));
         }
         String nearest =
-                keys.values().stream()
-                        .map(ConfigKey::name)
+                keys.keySet().stream()
                         .min(
                                 Comparator.comparing((String key) -> !key.startsWith(name))
                                         .thenComparingDouble(key -> difference(name, key)))

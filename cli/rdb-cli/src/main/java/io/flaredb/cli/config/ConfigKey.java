@@ -33,11 +33,7 @@ public record ConfigKey(OptionSpec option) {
 
     /** Returns the environment variable, for example {@code FLAREDB_DATA_DIR}. */
     public String variable() {
-        return variable(name());
-    }
-
-    static String variable(String name) {
-        return "FLAREDB_" + name.toUpperCase(Locale.ROOT).replace('-', '_');
+        return "FLAREDB_" + name().toUpperCase(Locale.ROOT).replace('-', '_');
     }
 
     public boolean isRequired() {

@@ -31,15 +31,12 @@ public final class Configuration {
     /** The variable that names the file if the option is not given. */
     public static final String VARIABLE = "FLAREDB_CONFIG";
 
-    /** Maps each alternative name to its key. */
-    private static final Map<String, String> ALIASES = Map.of("pd", "endpoints");
-
     private static final String BOTH_ADDRESSES = "addr";
     private static final List<String> ADDRESSES = List.of("listen-addr", "advertise-addr");
 
     private final CommandSpec command;
 
-    /** The keys by name, followed by their aliases. */
+    /** The keys by name. */
     private final Map<String, ConfigKey> keys = new LinkedHashMap<>();
 
     private final Map<String, Setting> given = new HashMap<>();
@@ -47,7 +44,6 @@ public final class Configuration {
     private Configuration(CommandSpec command) {
         this.command = command;
         ConfigKey.of(command).forEach(key -> keys.put(key.name(), key));
-        ALIASES.forEach((alias, name) -> keys.computeIfAbsent(alias, _ -> keys.get(name)));
     }
 
     /**
@@ -91,18 +87,19 @@ public final class Configuration {
     }
 
     private void addVariables(Map<String, String> variables) {
-        // In reverse order, so that a key overrides its alias.
-        for (Map.Entry<String, ConfigKey> entry : List.copyOf(keys.entrySet()).reversed()) {
-            String variable = ConfigKey.variable(entry.getKey());
+        for (ConfigKey key : keys.values()) {
+            String variable = key.variable();
             String value = variables.getOrDefault(variable, "");
             if (!value.isEmpty()) {
-                ConfigKey key = entry.getValue();
                 given.put(key.name(), new Setting(key, value, Layer.ENVIRONMENT, variable));
             }
         }
     }
 
-    /** Includes flags that precede the command's name, as in {@code flaredb --pd ADDR server}. */
+    /**
+     * Includes flags that precede the command's name, as in {@code flaredb --endpoints ADDR
+     * server}.
+     */
     private void addFlags(CommandSpec level) {
         if (level.parent() != null) {
             addFlags(level.parent());

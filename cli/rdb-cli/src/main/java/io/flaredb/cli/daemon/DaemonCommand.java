@@ -3,7 +3,7 @@ package io.flaredb.cli.daemon;
 import com.google.common.collect.Streams;
 import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.Between;
-import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.logging.LogOptions;
 import io.flaredb.cli.logging.ServerLog;
@@ -286,6 +286,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
 
     /** Parses the value of {@code --join}. */
     protected static List<HostAndPort> parseJoinList(String join) {
-        return PdOption.parse("--join", join).stream().distinct().toList();
+        return EndpointsOption.parse("--join", join).stream().distinct().toList();
     }
 }

@@ -1,7 +1,7 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.admin.PdMemberCommand;
-import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.net.HostAndPort;
@@ -60,7 +60,7 @@ public final class PdCommand extends DaemonCommand {
 
     @Override
     protected List<ServerAddress> addresses() {
-        return List.of(addressOptions.address(PdOption.DEFAULT));
+        return List.of(addressOptions.address(EndpointsOption.DEFAULT));
     }
 
     @Override

@@ -1,7 +1,7 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.AtMost;
-import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.node.DescriptorBudget;
@@ -33,7 +33,7 @@ public final class ServerCommand extends DaemonCommand {
     private Path dataDir;
 
     @Mixin private AddressOptions addressOptions;
-    @Mixin private PdOption pd;
+    @Mixin private EndpointsOption pd;
     @Mixin private LabelsOption labels;
 
     @Mixin private StorageFlags storageFlags;

@@ -1,7 +1,7 @@
 package io.flaredb.cli.dev;
 
 import io.flaredb.cli.command.AtMost;
-import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.Setting;
 import io.flaredb.cli.daemon.AddressOptions;
@@ -74,7 +74,7 @@ public final class DevCommand extends DaemonCommand {
             paramLabel = "HOST:PORT",
             description =
                     "Listen address of the first node, which clients connect to; port 0 selects a free port. Default: "
-                            + PdOption.DEFAULT
+                            + EndpointsOption.DEFAULT
                             + ".")
     private @Nullable HostAndPort pdAddress;
 
@@ -117,7 +117,7 @@ public final class DevCommand extends DaemonCommand {
         if (nodes > 1) {
             return nodeAddresses();
         }
-        ServerAddress given = addressOptions.address(PdOption.DEFAULT);
+        ServerAddress given = addressOptions.address(EndpointsOption.DEFAULT);
         ServerAddress first = pdAddress(given);
         if (!addressOptions.isGiven()) {
             return List.of(first);
@@ -166,7 +166,7 @@ public final class DevCommand extends DaemonCommand {
     private ServerAddress pdAddress(ServerAddress store) {
         HostAndPort listen = pdAddress;
         if (listen == null) {
-            listen = HostAndPort.parse(PdOption.DEFAULT);
+            listen = HostAndPort.parse(EndpointsOption.DEFAULT);
             if (store.listen().isWildcard()) {
                 listen = store.listen().withPort(listen.port());
             }
@@ -180,7 +180,7 @@ public final class DevCommand extends DaemonCommand {
      * With both --pd-addr and another address option, the latter applies from the second node on.
      */
     private List<ServerAddress> nodeAddresses() {
-        ServerAddress given = addressOptions.address(PdOption.DEFAULT);
+        ServerAddress given = addressOptions.address(EndpointsOption.DEFAULT);
         DevAddresses addresses = new DevAddresses();
         try {
             if (pdAddress != null && addressOptions.isGiven()) {

@@ -1,8 +1,8 @@
 package io.flaredb.cli.node;
 
 import io.flaredb.cli.command.AtMost;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.command.OutputCommand;
-import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -45,7 +45,7 @@ public final class InitCommand extends OutputCommand {
 
     @Mixin private InitialRegionsOption initialRegions;
 
-    @Mixin private PdOption pd;
+    @Mixin private EndpointsOption pd;
 
     @Override
     protected ExitCode run(Output output) {

@@ -1,7 +1,7 @@
 package io.flaredb.cli.node;
 
 import com.google.common.collect.Comparators;
-import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.command.EndpointsOption;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.daemon.AddressOptions;
@@ -84,7 +84,7 @@ public final class NodeCommand extends DaemonCommand {
 
     @Override
     protected List<ServerAddress> addresses() {
-        return List.of(addressOptions.address(PdOption.DEFAULT));
+        return List.of(addressOptions.address(EndpointsOption.DEFAULT));
     }
 
     @Override

@@ -113,6 +113,6 @@ class SplitMergeCommandsTest {
     }
 
     private CliRun run(String command) {
-        return CliRun.words(command, "--pd", dev.ready("pd"), "--timeout=1m");
+        return CliRun.words(command, "--endpoints", dev.ready("pd"), "--timeout=1m");
     }
 }

@@ -174,22 +174,42 @@ class ConfigurationTest {
     }
 
     @Test
-    void anAliasOverridesItsKeyInALowerLayer() throws IOException {
+    void aFlagBeforeTheCommandOverridesTheLowerLayers() throws IOException {
         Files.writeString(file, "endpoints = ['a:1']");
         Map<String, String> variables =
-                Map.of("FLAREDB_PD", "b:1", "FLAREDB_CONFIG", file.toString());
+                Map.of("FLAREDB_ENDPOINTS", "b:1", "FLAREDB_CONFIG", file.toString());
 
         assertThat(lines(run(variables, "config print server")))
-                .contains("endpoints = [\"b:1\"] # FLAREDB_PD");
-        assertThat(lines(run(variables, "--pd c:1 config print server")))
-                .contains("endpoints = [\"c:1\"] # --pd");
+                .contains("endpoints = [\"b:1\"] # FLAREDB_ENDPOINTS");
+        assertThat(lines(run(variables, "--endpoints c:1 config print server")))
+                .contains("endpoints = [\"c:1\"] # --endpoints");
         assertThat(
                         run(
                                         variables,
-                                        "config check server --pd c:1 --data-dir="
+                                        "config check server --endpoints c:1 --data-dir="
                                                 + directory.resolve("d"))
                                 .err())
                 .isEmpty();
+    }
+
+    @Test
+    void aSettingNamedPdIsRejectedInsteadOfSelectingAnotherCluster() throws IOException {
+        Map<String, String> variable = Map.of("FLAREDB_PD", "b:1");
+        String check = "config check server --data-dir=" + directory.resolve("d");
+        Files.writeString(file, "endpoints = ['a:1']");
+
+        for (String command :
+                List.of(
+                        check,
+                        check + " --config=" + file,
+                        "status --endpoints=127.0.0.1:1 --timeout=1ms")) {
+            assertThat(run(variable, command).err()).contains("rename it to FLAREDB_ENDPOINTS");
+        }
+        assertThat(run(Map.of("FLAREDB_PD", "b:1", "FLAREDB_ENDPOINTS", "b:1"), check).err())
+                .isEmpty();
+
+        Files.writeString(file, "pd = ['a:1']");
+        assertThat(run(Map.of(), check + " --config=" + file).err()).contains("unknown key 'pd'");
     }
 
     @Test

@@ -61,7 +61,7 @@ class DaemonCommandsTest {
             String address = pd.ready("ready:");
             String[] options = {
                 "server",
-                "--pd",
+                "--endpoints",
                 address,
                 "--data-dir",
                 path("store"),
@@ -76,12 +76,13 @@ class DaemonCommandsTest {
                     .startsWith("flaredb: advertised address " + address)
                     .contains("another server responds there");
             assertThat(wrong.exitCode()).isEqualTo(1);
-            assertThat(CliRun.words("store list --pd", address).out()).doesNotContain(address);
+            assertThat(CliRun.words("store list --endpoints", address).out())
+                    .doesNotContain(address);
 
             try (InProcessDaemon server = InProcessDaemon.start(with(options, "localhost:0"))) {
                 assertThat(server.out())
                         .containsPattern("ready: localhost:(\\d+) listen 0.0.0.0:\\1 store 1 ");
-                assertThat(CliRun.words("raw put k v --pd", address).exitCode()).isZero();
+                assertThat(CliRun.words("raw put k v --endpoints", address).exitCode()).isZero();
             }
         }
     }
@@ -140,11 +141,13 @@ class DaemonCommandsTest {
         String cluster;
         try (InProcessDaemon dev = dev("data")) {
             cluster = dev.ready("cluster");
-            assertThat(CliRun.words("raw put k v --pd", dev.ready("pd")).exitCode()).isZero();
+            assertThat(CliRun.words("raw put k v --endpoints", dev.ready("pd")).exitCode())
+                    .isZero();
         }
         try (InProcessDaemon dev = dev("data")) {
             assertThat(dev.ready("cluster")).isEqualTo(cluster);
-            assertThat(CliRun.words("raw get k --pd", dev.ready("pd")).out()).isEqualTo("v\n");
+            assertThat(CliRun.words("raw get k --endpoints", dev.ready("pd")).out())
+                    .isEqualTo("v\n");
         }
         assertThat(directory.resolve("data/pd")).isDirectory();
         assertThat(directory.resolve("data/store")).isDirectory();
@@ -162,7 +165,7 @@ class DaemonCommandsTest {
                     "server",
                     "--addr",
                     taken,
-                    "--pd",
+                    "--endpoints",
                     pd.ready("ready:"),
                     "--data-dir",
                     path("other-store"));
@@ -201,7 +204,7 @@ class DaemonCommandsTest {
                     "server",
                     "--addr",
                     ANY,
-                    "--pd",
+                    "--endpoints",
                     pdAddress,
                     "--data-dir",
                     file.toString());
@@ -221,7 +224,7 @@ class DaemonCommandsTest {
                             "server",
                             "--addr",
                             ANY,
-                            "--pd",
+                            "--endpoints",
                             other.ready("ready:"),
                             "--data-dir",
                             path("store"));
@@ -245,7 +248,7 @@ class DaemonCommandsTest {
                         "server",
                         "--addr",
                         ANY,
-                        "--pd",
+                        "--endpoints",
                         unusedAddress,
                         "--join-timeout",
                         "300ms",
@@ -272,7 +275,7 @@ class DaemonCommandsTest {
                     "server",
                     "--addr",
                     ANY,
-                    "--pd",
+                    "--endpoints",
                     notPd,
                     "--data-dir",
                     path("other"));
@@ -286,7 +289,7 @@ class DaemonCommandsTest {
                 "server",
                 "--addr",
                 ANY,
-                "--pd",
+                "--endpoints",
                 pd.ready("ready:"),
                 "--initial-replicas",
                 "2",
@@ -303,7 +306,9 @@ class DaemonCommandsTest {
                 first.awaitReady();
                 JsonArray regions =
                         JsonParser.parseString(
-                                        CliRun.words("region list -o json --pd", pd.ready("ready:"))
+                                        CliRun.words(
+                                                        "region list -o json --endpoints",
+                                                        pd.ready("ready:"))
                                                 .out())
                                 .getAsJsonObject()
                                 .getAsJsonArray("regions");
@@ -326,7 +331,7 @@ class DaemonCommandsTest {
                 "server",
                 "--addr",
                 ANY,
-                "--pd",
+                "--endpoints",
                 address,
                 "--initial-replicas=2",
                 "--election-timeout=500ms",
@@ -336,7 +341,7 @@ class DaemonCommandsTest {
                     InProcessDaemon second =
                             InProcessDaemon.start(with(options, path("store-2")))) {
                 assertThat(first.out() + second.out()).contains(" store 1 ", " store 2 ");
-                assertThat(CliRun.words("raw get absent --timeout 60s --pd", address).err())
+                assertThat(CliRun.words("raw get absent --timeout 60s --endpoints", address).err())
                         .doesNotContain("gave up");
             }
         }
@@ -347,12 +352,20 @@ class DaemonCommandsTest {
         try (InProcessDaemon pd = pd("pd")) {
             String address = pd.ready("ready:");
             String[] options = {
-                "server", "--addr", ANY, "--pd", address, "--initial-replicas=2", "--data-dir"
+                "server",
+                "--addr",
+                ANY,
+                "--endpoints",
+                address,
+                "--initial-replicas=2",
+                "--data-dir"
             };
             InProcessDaemon waiting = InProcessDaemon.launch(with(options, path("store-1")));
             await().atMost(InProcessDaemon.DEADLINE)
                     .until(() ->
-                            CliRun.words("store list --pd", address).out().contains("127.0.0.1"));
+                            CliRun.words("store list --endpoints", address)
+                                    .out()
+                                    .contains("127.0.0.1"));
 
             assertThat(waiting.stop()).isZero();
 
@@ -473,7 +486,8 @@ class DaemonCommandsTest {
     }
 
     private InProcessDaemon server(String data, String pd) {
-        return InProcessDaemon.start("server", "--addr", ANY, "--pd", pd, "--data-dir", path(data));
+        return InProcessDaemon.start(
+                "server", "--addr", ANY, "--endpoints", pd, "--data-dir", path(data));
     }
 
     private InProcessDaemon dev(String data) {

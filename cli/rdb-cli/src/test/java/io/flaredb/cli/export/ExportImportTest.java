@@ -109,7 +109,7 @@ class ExportImportTest {
                         FlareDb.connect(
                                 first.ready("pd"),
                                 FlareDbOptions.defaults().withTimeout(InProcessDaemon.DEADLINE))) {
-            String endpoint = "--pd=" + first.ready("pd");
+            String endpoint = "--endpoints=" + first.ready("pd");
             Cluster cluster = client.cluster();
             cluster.schedulers().forEach(each -> cluster.pauseScheduler(each.name()));
             client.cas().put(utf8("z/1"), utf8("x"));
@@ -272,7 +272,8 @@ class ExportImportTest {
     }
 
     private static String[] withOptions(String... args) {
-        return Stream.concat(Stream.of(args), Stream.of("--pd", dev.ready("pd"), "--timeout=1m"))
+        return Stream.concat(
+                        Stream.of(args), Stream.of("--endpoints", dev.ready("pd"), "--timeout=1m"))
                 .toArray(String[]::new);
     }
 }

@@ -30,7 +30,7 @@ class LargeScansTest {
         dev =
                 InProcessDaemon.start(
                         "dev", "--data-dir", data, "--pd-addr=127.0.0.1:0", "--addr=127.0.0.1:0");
-        env = Map.of("FLAREDB_PD", dev.ready("pd"));
+        env = Map.of("FLAREDB_ENDPOINTS", dev.ready("pd"));
     }
 
     @AfterAll

@@ -203,6 +203,6 @@ class RangeCommandsTest {
     }
 
     private static CliRun run(String arguments) {
-        return CliRun.words(arguments, "--pd", dev.ready("pd"), "--timeout=60s");
+        return CliRun.words(arguments, "--endpoints", dev.ready("pd"), "--timeout=60s");
     }
 }

@@ -43,7 +43,8 @@ class WatchCommandTest {
     @Test
     void printsEachEventAsSoonAsItArrives() throws Exception {
         try (InProcessDaemon watch =
-                InProcessDaemon.launch("watch", "live", "--pd", dev.ready("pd"), "--timeout=60s")) {
+                InProcessDaemon.launch(
+                        "watch", "live", "--endpoints", dev.ready("pd"), "--timeout=60s")) {
             await().atMost(InProcessDaemon.DEADLINE).until(() -> watch.err().contains("watching"));
 
             String first = put("live x");
@@ -92,7 +93,8 @@ class WatchCommandTest {
                 CliRun.writingTo(
                         new FailingOutputStream("Broken pipe"),
                         Map.of(),
-                        ("watch pipe --initial --timeout=60s --pd " + dev.ready("pd")).split(" "));
+                        ("watch pipe --initial --timeout=60s --endpoints " + dev.ready("pd"))
+                                .split(" "));
 
         assertThat(run.exitCode()).isEqualTo(ExitCode.BROKEN_PIPE.number());
     }
@@ -128,6 +130,6 @@ class WatchCommandTest {
     }
 
     private static CliRun run(String arguments) {
-        return CliRun.words(arguments, "--pd", dev.ready("pd"), "--timeout=60s");
+        return CliRun.words(arguments, "--endpoints", dev.ready("pd"), "--timeout=60s");
     }
 }

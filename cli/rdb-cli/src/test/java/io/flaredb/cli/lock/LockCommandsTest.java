@@ -136,7 +136,7 @@ class LockCommandsTest {
     }
 
     private static CliRun run(String... args) {
-        return CliRun.flaredb(Map.of("FLAREDB_PD", dev.ready("pd")), new byte[0], args);
+        return CliRun.flaredb(Map.of("FLAREDB_ENDPOINTS", dev.ready("pd")), new byte[0], args);
     }
 
     private static CompletableFuture<CliRun> start(String... args) {

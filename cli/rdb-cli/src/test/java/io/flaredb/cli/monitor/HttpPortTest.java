@@ -42,7 +42,7 @@ class HttpPortTest {
             assertThat(get(http, "/livez")).isEqualTo("200 ok\n");
             assertThat(get(http, "/metrics")).contains("\nflaredb_jvm_memory_used_bytes{");
 
-            CliRun.words("init --replicas 1 --pd-members 1 --pd", address);
+            CliRun.words("init --replicas 1 --pd-members 1 --endpoints", address);
             node.awaitReady();
 
             assertThat(node.ready("http")).isEqualTo(http);

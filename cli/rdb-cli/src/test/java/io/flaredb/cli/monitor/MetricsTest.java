@@ -233,7 +233,8 @@ class MetricsTest {
     private String run(String command) {
         CliRun run =
                 CliRun.words(
-                        command + " --pd " + dev.ready("pd"), root.flags().toArray(String[]::new));
+                        command + " --endpoints " + dev.ready("pd"),
+                        root.flags().toArray(String[]::new));
         assertThat(run.exitCode()).as(run.err()).isZero();
         return run.out();
     }

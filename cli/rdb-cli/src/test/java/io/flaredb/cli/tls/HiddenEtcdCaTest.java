@@ -63,7 +63,7 @@ class HiddenEtcdCaTest {
                                 "--etcd-trusted-ca-file=" + file("etcd.ca"),
                                 "--etcd-cert-file=" + file("etcd.crt"),
                                 "--etcd-key-file=" + file("etcd.key"));
-                InProcessDaemon server = start("server", "--pd=" + dev.ready("pd"))) {
+                InProcessDaemon server = start("server", "--endpoints=" + dev.ready("pd"))) {
             String store = server.ready("ready:");
             await().atMost(InProcessDaemon.DEADLINE).until(() -> !accepts(store, "first"));
             assertThat(accepts(store, "second")).isTrue();

@@ -13,7 +13,8 @@ import org.jspecify.annotations.Nullable;
  * jar. Thread-safe.
  */
 public final class GrpcRuntime {
-    private static final int MIN_MINOR_VERSION = 68;
+    /** The first version with the event loops of Netty 4.2. */
+    private static final int MIN_MINOR_VERSION = 82;
 
     private GrpcRuntime() {}
 

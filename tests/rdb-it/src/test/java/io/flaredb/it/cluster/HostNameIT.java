@@ -98,7 +98,7 @@ class HostNameIT {
                                 "server",
                                 data,
                                 "--addr=" + name + ":" + storePort,
-                                "--pd=" + pdAddress,
+                                "--endpoints=" + pdAddress,
                                 "--initial-replicas=3");
         FlareProcess process =
                 FlareProcess.start(command, Map.of("FLAREDB_JAVA_OPTS", hostsFileFlag()));

@@ -64,7 +64,7 @@ class OperatorLogIT {
             String[] store = {
                 "server",
                 "--addr=127.0.0.1:0",
-                "--pd=" + endpoint,
+                "--endpoints=" + endpoint,
                 "--data-dir=" + directory.resolve("store")
             };
             try (FlareProcess server = FlareProcess.flaredb(store);

@@ -86,7 +86,7 @@ public final class ReplicatedCluster implements AutoCloseable {
                         "server",
                         "--initial-replicas=" + servers.size(),
                         "--block-cache-size=32MiB",
-                        "--pd",
+                        "--endpoints",
                         pdAddress));
         this.arguments.addAll(List.of(options));
         this.pd = pd.start(List.of("pd"));

@@ -110,7 +110,7 @@ class BenchIT {
                         Installation.flaredb(
                                 "bench",
                                 "run",
-                                "--pd=" + dev.awaitReady().after("pd"),
+                                "--endpoints=" + dev.awaitReady().after("pd"),
                                 "--workload=put",
                                 "--in-flight=2",
                                 "--seconds=1",

@@ -62,7 +62,7 @@ class BenchScriptsIT {
                 run(
                         "scripts/ycsb.sh",
                         "--no-build",
-                        "--pd",
+                        "--endpoints",
                         "127.0.0.1:1",
                         "--out",
                         directory.resolve("ycsb").toString());

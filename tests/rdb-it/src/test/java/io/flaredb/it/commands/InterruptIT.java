@@ -28,7 +28,8 @@ class InterruptIT {
                 new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             unresponsivePd.setSoTimeout((int) FlareProcess.DEADLINE.toMillis());
             String pd = "127.0.0.1:" + unresponsivePd.getLocalPort();
-            command.addAll(Installation.flaredb("--pd", pd, "--timeout", "10m", "raw", "get", "k"));
+            command.addAll(
+                    Installation.flaredb("--endpoints", pd, "--timeout", "10m", "raw", "get", "k"));
             try (FlareProcess script = FlareProcess.start(command, Map.of());
                     Socket connection = unresponsivePd.accept()) {
                 script.interruptGroup();

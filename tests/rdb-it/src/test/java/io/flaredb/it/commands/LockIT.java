@@ -163,7 +163,7 @@ class LockIT {
     private static FlareProcess lock(String name, String ttl) {
         return FlareProcess.start(
                 Installation.flaredb("lock", name, "--ttl", ttl, "--", "sh", "-c", SCRIPT),
-                Map.of("FLAREDB_PD", cluster.pdAddress(), "LC_ALL", "POSIX"));
+                Map.of("FLAREDB_ENDPOINTS", cluster.pdAddress(), "LC_ALL", "POSIX"));
     }
 
     private static FlareProcess hold(String name, String ttl) {
@@ -177,7 +177,7 @@ class LockIT {
         command.addAll(
                 Installation.flaredb("lock", name, "--ttl", "10m", "--", "sh", "-c", script));
         FlareProcess holder =
-                FlareProcess.start(command, Map.of("FLAREDB_PD", cluster.pdAddress()));
+                FlareProcess.start(command, Map.of("FLAREDB_ENDPOINTS", cluster.pdAddress()));
         await().atMost(FlareProcess.DEADLINE).until(() -> holder.stdoutLines() > 0);
         return holder;
     }

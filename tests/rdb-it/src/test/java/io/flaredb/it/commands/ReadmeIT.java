@@ -64,7 +64,7 @@ class ReadmeIT {
                 ProcessResult finished =
                         FlareProcess.start(
                                         List.of("bash", "-c", "exec 2>&1; " + command),
-                                        Map.of("FLAREDB_PD", cluster.pdAddress()))
+                                        Map.of("FLAREDB_ENDPOINTS", cluster.pdAddress()))
                                 .awaitExit();
                 lastExitCode = finished.exitCode();
                 assertThat(masked(finished.stdout()))

@@ -98,7 +98,10 @@ class S3BackupIT {
         try (NodeCluster target =
                 new NodeCluster(Files.createDirectory(root.resolve("target")), 1)
                         .init("--replicas=1", "--pd-members=1")) {
-            succeed(backup("restore s3://backups/daily/next --pd=" + target.endpoints(), reader));
+            succeed(
+                    backup(
+                            "restore s3://backups/daily/next --endpoints=" + target.endpoints(),
+                            reader));
 
             FlareDb restored = target.client(OPTIONS);
             assertThat(restored.raw().scan(KeyRange.ALL))
@@ -134,7 +137,7 @@ class S3BackupIT {
                 NodeCluster target =
                         new NodeCluster(Files.createDirectory(root.resolve("decrypted")), 1)
                                 .init("--replicas=1", "--pd-members=1")) {
-            String restore = "restore " + next + " --pd=" + target.endpoints();
+            String restore = "restore " + next + " --endpoints=" + target.endpoints();
             assertFails(backup(restore), 1, "next/MANIFEST is encrypted; pass its key");
             assertFails(backup(restore + newKey), 1, "full/MANIFEST is encrypted with the key");
             succeed(
@@ -294,7 +297,7 @@ class S3BackupIT {
     private FlareProcess backup(String arguments, Map<String, String> overrides) {
         Map<String, String> environment = new HashMap<>(credentials("admin", "admin-secret"));
         environment.put("AWS_ENDPOINT_URL", s3.endpoint());
-        environment.put("FLAREDB_PD", source.endpoints());
+        environment.put("FLAREDB_ENDPOINTS", source.endpoints());
         environment.putAll(overrides);
         return FlareProcess.start(
                 Installation.flaredb(("backup --timeout=60s " + arguments).split(" ")),

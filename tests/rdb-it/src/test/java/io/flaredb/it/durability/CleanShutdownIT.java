@@ -89,7 +89,7 @@ class CleanShutdownIT {
                             directory.resolve("server").toString(),
                             "--addr",
                             "127.0.0.1:0",
-                            "--pd",
+                            "--endpoints",
                             pdAddress,
                             "--initial-replicas",
                             "3")) {

@@ -232,7 +232,7 @@ class DataDirectoryIT {
 
     private static FlareProcess server(Path data, String pdAddress, String... extraArguments) {
         List<String> arguments = new ArrayList<>(List.of("server", "--data-dir", data.toString()));
-        arguments.addAll(List.of("--addr", "127.0.0.1:0", "--pd", pdAddress));
+        arguments.addAll(List.of("--addr", "127.0.0.1:0", "--endpoints", pdAddress));
         arguments.addAll(List.of(extraArguments));
         return FlareProcess.flaredb(arguments.toArray(String[]::new));
     }

@@ -68,7 +68,7 @@ class FirstStartCrashIT {
                                     data.toString(),
                                     "--addr",
                                     PortAllocator.address(),
-                                    "--pd",
+                                    "--endpoints",
                                     pdAddress));
         }
     }

@@ -89,8 +89,8 @@ class BadRequestIT {
                 invalid("frobnicate", "frobnicate"),
                 invalid("many", "tso", "--count", "many"),
                 invalid("soon", "raw", "get", "k", "--timeout", "soon"),
-                invalid("nowhere", "raw", "get", "k", "--pd", "nowhere"),
-                invalid("127.0.0.1:99999", "raw", "get", "k", "--pd", "127.0.0.1:99999"),
+                invalid("nowhere", "raw", "get", "k", "--endpoints", "nowhere"),
+                invalid("127.0.0.1:99999", "raw", "get", "k", "--endpoints", "127.0.0.1:99999"),
                 invalid("hex", "raw", "get", "zz", "--encoding", "hex"));
     }
 

@@ -54,7 +54,7 @@ class PortIT {
                                 directory + "/server",
                                 "--addr",
                                 cluster.serverAddress(),
-                                "--pd",
+                                "--endpoints",
                                 cluster.pdAddress()),
                         FlareProcess.flaredb(
                                 "dev",

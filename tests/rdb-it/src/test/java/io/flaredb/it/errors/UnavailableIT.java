@@ -108,7 +108,7 @@ class UnavailableIT {
                         serverData,
                         "--addr",
                         "127.0.0.1:0",
-                        "--pd",
+                        "--endpoints",
                         pdAddress)) {
             server.awaitStderr("waiting for the placement driver");
             String pdData = directory.resolve("pd").toString();

@@ -108,7 +108,7 @@ class EtcdSnapshotIT {
                                     Installation.flaredb(
                                             "etcd",
                                             "import",
-                                            "--pd=" + cluster.endpoints(),
+                                            "--endpoints=" + cluster.endpoints(),
                                             "--from=http://" + source.address(),
                                             "--from-user=root"),
                                     Map.of("FLAREDB_FROM_PASSWORD", "r"))
@@ -183,7 +183,8 @@ class EtcdSnapshotIT {
     }
 
     private static ProcessResult importFile(String pd, Path file) {
-        return FlareProcess.flaredb("etcd", "import", "--pd=" + pd, "--from=" + file).awaitExit();
+        return FlareProcess.flaredb("etcd", "import", "--endpoints=" + pd, "--from=" + file)
+                .awaitExit();
     }
 
     private static void assertSameKeys(EtcdEndpoint copy, EtcdEndpoint original) {

@@ -111,7 +111,7 @@ class KubernetesIT {
                                     "etcd",
                                     "import",
                                     "--from=" + file,
-                                    "--pd=" + cluster.endpoints()));
+                                    "--endpoints=" + cluster.endpoints()));
             command.addAll(ca.client("root").flags());
             succeed(FlareProcess.flaredb(command.toArray(String[]::new)).awaitExit());
             objects = verifyAndAddObjects(cluster.addresses(), objects);

@@ -100,17 +100,9 @@ class ClientCompatibilityIT {
         assertSucceeds(run(jars(CLIENT, GRPC, GRPC_DEPENDENCIES), "Session"));
     }
 
-    /** Application frameworks often pin these versions for all dependencies. */
-    @Test
-    void runsWithOlderGrpcAndProtobuf() {
-        assertSucceeds(run(with("older-libraries", CLIENT, GRPC_DEPENDENCIES), "Session"));
-    }
-
     @Test
     void namesTheShadedClientIfGrpcIsTooOld() {
-        assertThat(
-                        run(with("unsupported-libraries", CLIENT, GRPC_DEPENDENCIES), "Session")
-                                .stderr())
+        assertThat(run(withUnsupportedGrpc(CLIENT, GRPC_DEPENDENCIES), "Session").stderr())
                 .contains("has gRPC 1.58.0", "io.flaredb:rdb-client-shaded", "FlareDb.connect");
     }
 
@@ -213,15 +205,15 @@ class ClientCompatibilityIT {
     }
 
     private static List<Path> shadedWithUnsupportedGrpc() {
-        List<Path> jars = with("unsupported-libraries", GRPC_DEPENDENCIES, "micrometer-co");
+        List<Path> jars = withUnsupportedGrpc(GRPC_DEPENDENCIES, "micrometer-co");
         jars.addFirst(SHADED);
         return jars;
     }
 
-    /** Returns {@link #jars} and, in name order, the jars of a directory that the POM fills. */
-    private static List<Path> with(String libraries, String... names) {
+    /** Returns {@link #jars} and, in name order, the old libraries that the POM copies. */
+    private static List<Path> withUnsupportedGrpc(String... names) {
         List<Path> jars = jars(names);
-        Stream.of(MODULE.resolve("target").resolve(libraries).toFile().listFiles())
+        Stream.of(MODULE.resolve("target/unsupported-libraries").toFile().listFiles())
                 .map(File::toPath)
                 .sorted()
                 .forEach(jars::add);

@@ -15,6 +15,6 @@ public record Cli(String pdAddress) {
     /** Starts {@code flaredb} with the given arguments and returns without waiting. */
     public FlareProcess start(String... arguments) {
         List<String> command = new ArrayList<>(Installation.flaredb(arguments));
-        return FlareProcess.start(command, Map.of("FLAREDB_PD", pdAddress));
+        return FlareProcess.start(command, Map.of("FLAREDB_ENDPOINTS", pdAddress));
     }
 }

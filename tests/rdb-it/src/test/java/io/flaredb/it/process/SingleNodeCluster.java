@@ -79,7 +79,7 @@ public final class SingleNodeCluster implements AutoCloseable {
                             serverData.toString(),
                             "--addr",
                             serverAddress,
-                            "--pd",
+                            "--endpoints",
                             pdAddress);
         }
     }

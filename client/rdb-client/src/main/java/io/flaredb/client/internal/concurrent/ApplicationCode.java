@@ -158,11 +158,7 @@ public final class ApplicationCode {
         Thread thread = Thread.currentThread();
         ClassLoader previous = thread.getContextClassLoader();
         if (previous != loader) {
-            try {
-                thread.setContextClassLoader(loader);
-            } catch (SecurityException denied) {
-                // Under a security manager, the threads of the common pool have a fixed loader.
-            }
+            thread.setContextClassLoader(loader);
         }
         return previous;
     }

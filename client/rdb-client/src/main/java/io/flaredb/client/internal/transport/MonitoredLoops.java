@@ -5,7 +5,8 @@ import com.google.common.util.concurrent.RateLimiter;
 import io.flaredb.bytes.internal.TickExecutor;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.Map;
@@ -45,11 +46,10 @@ final class MonitoredLoops {
 
     private volatile long lastUseNanos = System.nanoTime();
 
-    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     MonitoredLoops(int count) {
         ThreadFactory threads = new DefaultThreadFactory("flaredb-client-io", true);
         group =
-                new NioEventLoopGroup(
+                new MultiThreadIoEventLoopGroup(
                         count,
                         (ThreadFactory)
                                 task -> {
@@ -58,7 +58,8 @@ final class MonitoredLoops {
                                     thread.setContextClassLoader(
                                             MonitoredLoops.class.getClassLoader());
                                     return thread;
-                                });
+                                },
+                        NioIoHandler.newFactory());
         ownsGroup = true;
     }
 

@@ -12,13 +12,9 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
-/**
- * The {@code --endpoints} option and its alias {@code --pd}: the addresses through which a command
- * finds the placement driver (PD).
- */
-public final class PdOption {
-    /** The environment variables that apply when the option is not given, by priority. */
-    private static final List<String> VARIABLES = List.of("FLAREDB_ENDPOINTS", "FLAREDB_PD");
+/** The {@code --endpoints} option: the addresses through which a command finds its cluster. */
+public final class EndpointsOption {
+    private static final String VARIABLE = "FLAREDB_ENDPOINTS";
 
     public static final String DEFAULT = "127.0.0.1:2379";
 
@@ -30,53 +26,38 @@ public final class PdOption {
             paramLabel = "HOST:PORT,...",
             order = 100,
             description =
-                    "Addresses of nodes or placement drivers (PDs), separated by commas. Alias:"
-                            + " --pd. Default: $FLAREDB_ENDPOINTS, $FLAREDB_PD, or "
+                    "Addresses of nodes or placement drivers (PDs), separated by commas."
+                            + " Default: $FLAREDB_ENDPOINTS or "
                             + DEFAULT
                             + ".")
     private @Nullable String endpoints;
 
-    @Option(names = "--pd", paramLabel = "HOST:PORT,...", hidden = true)
-    private @Nullable String alias;
-
     /**
      * Returns the addresses from the option, the environment or the default, in that order.
      *
-     * @throws UsageException if an address is invalid
+     * @throws UsageException if an address is invalid, or the variable is misnamed
      */
     public List<HostAndPort> endpoints() {
+        Map<String, String> environment = CliEnvironment.of(mixee).variables();
+        String variable = environment.getOrDefault(VARIABLE, "");
+        // Other unknown variables are ignored. Ignoring this one would select another cluster.
+        if (variable.isEmpty() && !environment.getOrDefault("FLAREDB_PD", "").isEmpty()) {
+            throw new UsageException("FLAREDB_PD is not supported; rename it to " + VARIABLE);
+        }
         for (CommandSpec level = mixee; level != null; level = level.parent()) {
             for (CommandSpec mixin : level.mixins().values()) {
-                List<HostAndPort> given =
-                        mixin.userObject() instanceof PdOption option ? option.given() : null;
-                if (given != null) {
-                    return given;
+                if (mixin.userObject() instanceof EndpointsOption option
+                        && option.endpoints != null) {
+                    return parse("--endpoints", option.endpoints);
                 }
             }
         }
-        Map<String, String> environment = CliEnvironment.of(mixee).variables();
-        for (String variable : VARIABLES) {
-            String value = environment.getOrDefault(variable, "");
-            if (!value.isEmpty()) {
-                return parse(variable, value);
-            }
-        }
-        return List.of(HostAndPort.parse(DEFAULT));
+        return variable.isEmpty() ? List.of(HostAndPort.parse(DEFAULT)) : parse(VARIABLE, variable);
     }
 
     /** Returns the {@link #endpoints} separated by commas. */
     public String text() {
         return endpoints().stream().map(HostAndPort::toString).collect(Collectors.joining(","));
-    }
-
-    private @Nullable List<HostAndPort> given() {
-        if (endpoints != null && alias != null) {
-            throw new UsageException("--pd is an alias of --endpoints; give only one of them");
-        }
-        if (endpoints != null) {
-            return parse("--endpoints", endpoints);
-        }
-        return alias == null ? null : parse("--pd", alias);
     }
 
     /** Parses a list of addresses. The source is the option or variable, for the error message. */

@@ -1,4 +1,4 @@
-package io.flaredb.boot3;
+package io.flaredb.application;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -10,10 +10,10 @@ import io.flaredb.spring.FlareDbLockRegistry;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
-import org.springframework.boot.actuate.health.HealthContributorRegistry;
-import org.springframework.boot.actuate.health.HealthIndicator;
-import org.springframework.boot.actuate.health.Status;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.boot.health.contributor.HealthIndicator;
+import org.springframework.boot.health.contributor.Status;
+import org.springframework.boot.health.registry.HealthContributorRegistry;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.integration.support.locks.LockRegistry;
 
@@ -39,7 +39,8 @@ class ApplicationTest {
     }
 
     @Test
-    void providesLocks(@Autowired LockRegistry registry, @Autowired FlareDbLockRegistry locks)
+    void providesLocks(
+            @Autowired LockRegistry<?> registry, @Autowired FlareDbLockRegistry locks)
             throws InterruptedException {
         FlareDbLock lock = locks.obtain("job");
 

@@ -5,14 +5,14 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.16</version>
+    <version>4.2.1</version>
     <relativePath />
   </parent>
 
   <groupId>io.flaredb</groupId>
-  <artifactId>boot3-application</artifactId>
+  <artifactId>spring-boot-application</artifactId>
   <version>0.1.0-SNAPSHOT</version>
-  <description>Tests FlareDB in a project with Spring Boot 3.5 and JUnit 5.</description>
+  <description>Tests FlareDB in a project whose parent is Spring Boot.</description>
 
   <properties>
     <java.version>25</java.version>

@@ -1,4 +1,4 @@
-package io.flaredb.boot3;
+package io.flaredb.application;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
