@@ -85,7 +85,7 @@ public final class RpcServer implements AutoCloseable {
      */
     private static final Duration MIN_CLIENT_KEEPALIVE = Duration.ofSeconds(5);
 
-    /** A connection that has not completed the HTTP/2 handshake within this time is closed. */
+    /** A connection that has not shown its protocol within this time is closed. */
     static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
 
     /**
@@ -257,7 +257,6 @@ public final class RpcServer implements AutoCloseable {
                                 loops,
                                 keepAlive)
                         .decompressorRegistry(NO_DECOMPRESSORS)
-                        .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                         .fallbackHandlerRegistry(new WrongPortResponder(internalServices))
                         .addServices(definitions)
                         .addStreamTracerFactory(InboundProgress.FACTORY)
@@ -301,6 +300,8 @@ public final class RpcServer implements AutoCloseable {
                         ChannelOption.RECVBUF_ALLOCATOR,
                         new AdaptiveRecvByteBufAllocator().maxMessagesPerRead(1))
                 .directExecutor()
+                // A SilenceTimeout replaces gRPC's, which counts the server's own delays.
+                .handshakeTimeout(Long.MAX_VALUE, TimeUnit.MILLISECONDS)
                 .maxInboundMessageSize(MAX_INBOUND_MESSAGE_BYTES)
                 .maxInboundMetadataSize(MAX_METADATA_BYTES)
                 .keepAliveTime(keepAlive.toMillis(), TimeUnit.MILLISECONDS)

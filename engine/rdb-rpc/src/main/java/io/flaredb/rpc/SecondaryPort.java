@@ -30,7 +30,6 @@ import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -138,7 +137,6 @@ public final class SecondaryPort implements AutoCloseable {
                                 primary.loops(),
                                 KEEPALIVE)
                         .decompressorRegistry(DecompressorRegistry.getDefaultInstance())
-                        .handshakeTimeout(Long.MAX_VALUE, TimeUnit.MILLISECONDS) // HTTP/1 has none
                         .channelFactory(connections.listenChannels(this::onAccepted, false))
                         .intercept(new EagerHeadersInterceptor());
         filters.forEach(builder::addTransportFilter);

@@ -15,6 +15,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthGrpc;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.stub.ClientCalls;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -24,6 +25,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -36,9 +39,13 @@ class ConnectionLimiterTest {
     private static final byte[] PREFACE =
             "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0".getBytes(US_ASCII);
 
+    /** The {@code PeerMarker}: a limit of 8,219 bytes on headers. */
+    private static final byte[] PEER_SETTINGS = {0, 6, 0, 0, 0x20, 0x1b};
+
     private final MeterRegistry metrics = new SimpleMeterRegistry();
     private final AtomicLong nanos = new AtomicLong();
     private final List<AutoCloseable> opened = new ArrayList<>();
+    private final EventLoops loops = new EventLoops();
     private HostAndPort address = new HostAndPort("127.0.0.1", 0);
 
     @AfterEach
@@ -122,13 +129,43 @@ class ConnectionLimiterTest {
     void closesConnectionThatMakesNoCall() throws Exception {
         start(Duration.ofMillis(200));
 
-        // gRPC's own handshake timeout is longer than the socket's, and it pings only after a
-        // handshake.
         Socket silent = socket();
-        silent.setSoTimeout(8_000);
+        silent.setSoTimeout(30_000);
 
         assertThat(silent.getInputStream().readAllBytes()).hasSizeLessThan(1_000);
         awaitTrue(() -> open("pending") == 0);
+    }
+
+    @Test
+    void servesAFirstCallThatHasWaitedForTheServerLongerThanTheTimeout() throws Exception {
+        start(Duration.ofMillis(200));
+        CompletableFuture<Void> peerLoops = block(loops.peerGroup());
+        CompletableFuture<Void> acceptingLoops = block(loops.group());
+        var store = new RawHttp2Client(socket(), PEER_SETTINGS);
+        int stream = store.call(HealthGrpc.getCheckMethod().getFullMethodName());
+        store.frame(RawHttp2Client.DATA, RawHttp2Client.END_STREAM, stream, new byte[5]);
+        store.flush();
+
+        acceptingLoops.complete(null);
+        socket().getInputStream().readAllBytes(); // a later connection has timed out
+        peerLoops.complete(null);
+
+        assertThat(store.readData()).isNotEmpty();
+    }
+
+    /** Blocks the loops until the result is completed. */
+    private CompletableFuture<Void> block(EventLoopGroup group) {
+        var released = new CompletableFuture<Void>();
+        opened.add(() -> released.complete(null));
+        for (Executor loop : group) {
+            var entered = new CompletableFuture<Void>();
+            loop.execute(() -> {
+                entered.complete(null);
+                released.join();
+            });
+            entered.join();
+        }
+        return released;
     }
 
     private void start(Duration firstCallTimeout) {
@@ -143,7 +180,7 @@ class ConnectionLimiterTest {
                                 .withClock(new TimeSource(System::currentTimeMillis, nanos::get)),
                         List.of(service),
                         Duration.ofMillis(1),
-                        new EventLoops(),
+                        loops,
                         firstCallTimeout,
                         Long.MAX_VALUE / 2);
         opened.add(server);

@@ -28,11 +28,15 @@ final class RawHttp2Client implements AutoCloseable {
     private int unacknowledgedSettings;
 
     RawHttp2Client(Socket socket) throws IOException {
+        this(socket, new byte[0]);
+    }
+
+    RawHttp2Client(Socket socket, byte[] settings) throws IOException {
         this.socket = socket;
         socket.setSoTimeout(30_000);
         socket.setTcpNoDelay(true);
         unsent.writeBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".getBytes(US_ASCII));
-        frame(SETTINGS, 0, 0, new byte[0]);
+        frame(SETTINGS, 0, 0, settings);
     }
 
     void frame(int type, int flags, int stream, byte[] payload) {
@@ -79,14 +83,31 @@ final class RawHttp2Client implements AutoCloseable {
         }
     }
 
+    void flush() throws IOException {
+        unsent.writeTo(socket.getOutputStream());
+        unsent.reset();
+    }
+
+    /** Returns the payload of the next DATA frame, and skips other frames. */
+    byte[] readData() throws IOException {
+        DataInputStream input = new DataInputStream(socket.getInputStream());
+        while (true) {
+            int lengthAndType = input.readInt();
+            input.skipNBytes(5); // the flags and the stream
+            byte[] payload = input.readNBytes(lengthAndType >>> 8);
+            if ((byte) lengthAndType == DATA) {
+                return payload;
+            }
+        }
+    }
+
     /**
      * Waits until the server has read all frames. Returns false if it has closed the connection.
      */
     boolean sync() throws SocketTimeoutException {
         frame(SETTINGS, 0, 0, new byte[0]);
         try {
-            unsent.writeTo(socket.getOutputStream());
-            unsent.reset();
+            flush();
             DataInputStream input = new DataInputStream(socket.getInputStream());
             while (unacknowledgedSettings > 0) {
                 int lengthAndType = input.readInt();

@@ -35,8 +35,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.SequencedSet;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -60,7 +58,8 @@ import org.slf4j.LoggerFactory;
  *       still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
- *   <li>A connection that stays pending is closed after a timeout, except on a secondary port.
+ *   <li>A connection that stays pending is closed after a {@link SilenceTimeout}, except on a
+ *       secondary port. It also bounds the TLS and HTTP/2 handshakes.
  * </ul>
  *
  * <p>Thread-safe.
@@ -334,16 +333,9 @@ public final class ConnectionLimiter {
         @Override
         public void handlerAdded(ChannelHandlerContext added) {
             context = added;
-            if (!needsFirstCall) {
-                return;
+            if (needsFirstCall) {
+                SilenceTimeout.start(channel, firstCallTimeout, () -> closeIfPending(this));
             }
-            Future<?> timeout =
-                    added.executor()
-                            .schedule(
-                                    () -> closeIfPending(this),
-                                    firstCallTimeout.toNanos(),
-                                    TimeUnit.NANOSECONDS);
-            channel.closeFuture().addListener(_ -> timeout.cancel(false));
         }
     }
 

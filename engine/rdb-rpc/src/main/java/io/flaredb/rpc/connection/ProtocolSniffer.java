@@ -7,8 +7,6 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.handler.codec.ByteToMessageDecoder;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -24,7 +22,7 @@ public final class ProtocolSniffer extends ByteToMessageDecoder {
     private final Duration timeout;
     private final Supplier<List<ChannelHandler>> http1;
     private @Nullable Object negotiation;
-    private @Nullable Future<?> timer;
+    private @Nullable SilenceTimeout timer;
 
     /**
      * @param timeout the time in which the first bytes must arrive
@@ -36,15 +34,13 @@ public final class ProtocolSniffer extends ByteToMessageDecoder {
 
     @Override
     public void handlerAdded(ChannelHandlerContext context) {
-        timer =
-                context.executor()
-                        .schedule(() -> context.close(), timeout.toNanos(), TimeUnit.NANOSECONDS);
+        timer = SilenceTimeout.start(context.channel(), timeout, context::close);
     }
 
     @Override
     protected void handlerRemoved0(ChannelHandlerContext context) {
         if (timer != null) {
-            timer.cancel(false);
+            timer.cancel();
         }
     }
 

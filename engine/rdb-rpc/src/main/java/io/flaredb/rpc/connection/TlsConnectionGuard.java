@@ -126,6 +126,16 @@ public final class TlsConnectionGuard {
             System.setProperty("jdk.tls.rejectClientInitiatedRenegotiation", "true");
         }
         return new DelegatingSslContext(context) {
+            /**
+             * Each port has a timeout that covers the handshake. Netty's counts the server's
+             * delays.
+             */
+            @Override
+            protected void initHandler(SslHandler handler) {
+                super.initHandler(handler);
+                handler.setHandshakeTimeoutMillis(0);
+            }
+
             @Override
             protected void initEngine(SSLEngine engine) {
                 if (engine instanceof ReferenceCountedOpenSslEngine boringSsl) {
