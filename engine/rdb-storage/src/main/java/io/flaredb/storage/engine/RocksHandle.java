@@ -10,7 +10,6 @@ import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.mutation.Mutation;
-import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.List;
 import java.util.concurrent.locks.ReadWriteLock;
@@ -40,12 +39,6 @@ public final class RocksHandle implements AutoCloseable {
         this.options = options;
         this.cache = new RowCache(options.rowCacheBytes());
         try {
-            if (RocksDirectory.hasDatabase(directory.path())) {
-                // Opening for writing would rewrite the files of a directory that is then rejected.
-                try (RocksStore existing = RocksStore.openReadOnly(directory, options, cache)) {
-                    StoreFormat.check(directory.path(), existing);
-                }
-            }
             this.database = openWritable();
         } catch (RuntimeException | Error e) {
             cache.close();

@@ -111,7 +111,8 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         RocksHandle rocks = null;
         RaftLogStore log = null;
         try {
-            directory.deleteStaging(); // first: opening may need the space
+            StoreFormat.check(directory.path()); // before any file is modified
+            directory.deleteStaging(); // opening may need the space
             StorageOptions options = requested.fittedToDisk(directory.diskBytes());
             DiskSpaceMonitor space = new DiskSpaceMonitor(directory, options);
             space.makeRoomForOpening();

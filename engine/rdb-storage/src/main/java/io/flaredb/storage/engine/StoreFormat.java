@@ -6,75 +6,169 @@ import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.ColumnFamilyDescriptor;
+import org.rocksdb.ColumnFamilyHandle;
+import org.rocksdb.ColumnFamilyOptions;
+import org.rocksdb.DBOptions;
+import org.rocksdb.Options;
+import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Initializes a new data instance, or checks the on-disk format version of an existing one.
+ * The version of everything that a data directory stores. This class rejects the directories that
+ * this release cannot open, upgrades those of earlier releases, and initializes new ones.
+ *
+ * <p>Every format has its version under {@link StateKey#FORMAT} in {@code raft_state}, so that any
+ * release can name the format of any other.
  *
  * <p>RocksDB creates column families one at a time, so a crash can leave only some of them. The
  * format version is written last. A missing column family is corruption if the version is present,
  * and an interrupted creation if it is not.
  */
-final class StoreFormat {
-    /** Lower numbers belong to unreleased builds. */
-    static final int VERSION = 17;
+public final class StoreFormat {
+    private static final Logger LOG = LoggerFactory.getLogger(StoreFormat.class);
+
+    /** The format that this release writes. */
+    public static final int VERSION = 17;
+
+    /** The format of the first release. All formats from it on open in place. */
+    public static final int FIRST_RELEASED = 16;
+
+    /** Keeps RocksDB from opening all SST files to read one key. */
+    private static final int MAX_OPEN_FILES = 20;
 
     private StoreFormat() {}
 
     /**
-     * Returns whether the instance has a format version.
+     * Checks that this release can open a directory, without modifying any file.
      *
-     * @throws DataDirectoryUnusableException if that version is not {@link #VERSION}
+     * @throws DataDirectoryUnusableException if its format is too old or too new
      */
-    static boolean check(Path directory, RocksStore store) {
+    static void check(Path directory) {
+        byte[] stored = RocksDirectory.hasDatabase(directory) ? readOffline(directory) : null;
+        if (stored == null) {
+            return;
+        }
+        long version = Integer.toUnsignedLong(StateValue.toU32(StateKey.FORMAT, stored));
+        if (version > VERSION) {
+            throw new DataDirectoryUnusableException(
+                    "data directory %s has format %d, which a newer release of FlareDB wrote; this release opens formats %d to %d. The directory is unchanged; open it with the newer release"
+                            .formatted(directory, version, FIRST_RELEASED, VERSION));
+        }
+        if (version < FIRST_RELEASED) {
+            throw new DataDirectoryUnusableException(
+                    "data directory %s has format %d, but this release opens formats %d to %d. The directory is unchanged; %s"
+                            .formatted(
+                                    directory,
+                                    version,
+                                    FIRST_RELEASED,
+                                    VERSION,
+                                    adviceFor(version)));
+        }
+    }
+
+    private static String adviceFor(long version) {
+        return "see docs/how-to/migrate-early-formats.md";
+    }
+
+    /** Reads the version without the other column families, which differ between formats. */
+    private static byte @Nullable [] readOffline(Path directory) {
+        RocksDirectory.verifyWals(directory); // RocksDB can loop forever on a corrupt one
+        byte[] name = ColumnFamily.RAFT_STATE.nameBytes();
+        try (Options options = new Options().setMaxOpenFiles(MAX_OPEN_FILES);
+                DBOptions database = new DBOptions(options);
+                ColumnFamilyOptions family = new ColumnFamilyOptions(options)) {
+            if (RocksDB.listColumnFamilies(options, directory.toString()).stream()
+                    .noneMatch(each -> Arrays.equals(each, name))) {
+                return null;
+            }
+            List<ColumnFamilyHandle> handles = new ArrayList<>();
+            try (RocksDB rocks =
+                            RocksDB.openReadOnly(
+                                    database,
+                                    directory.toString(),
+                                    List.of(
+                                            new ColumnFamilyDescriptor(
+                                                    RocksDB.DEFAULT_COLUMN_FAMILY, family),
+                                            new ColumnFamilyDescriptor(name, family)),
+                                    handles);
+                    ColumnFamilyHandle _ = handles.getFirst();
+                    ColumnFamilyHandle state = handles.getLast()) {
+                return rocks.get(state, StateKey.FORMAT.encode());
+            }
+        } catch (RocksDBException e) {
+            throw RocksErrors.onOpen(directory, e);
+        }
+    }
+
+    /**
+     * Completes the creation of a new instance, or validates and upgrades one that has passed
+     * {@link #check}.
+     */
+    static void establish(Path directory, RocksStore store) {
+        Set<ColumnFamily> missing = store.missingFamilies();
         byte[] stored =
-                store.missingFamilies().contains(ColumnFamily.RAFT_STATE)
+                missing.contains(ColumnFamily.RAFT_STATE)
                         ? null
                         : store.get(ColumnFamily.RAFT_STATE, StateKey.FORMAT.encode());
-        if (stored == null) {
-            return false;
-        }
-        int version = StateValue.toU32(StateKey.FORMAT, stored);
-        if (version != VERSION) {
-            throw new DataDirectoryUnusableException(
-                    "data directory %s has format %s, but this version of FlareDB supports only format %s; use the version that created it, or a new data directory"
-                            .formatted(directory, Integer.toUnsignedString(version), VERSION));
-        }
-        return true;
-    }
-
-    /** Completes the creation of a new instance, or validates an existing one. */
-    static void establish(Path directory, RocksStore store) {
-        if (!check(directory, store)) {
-            create(directory, store);
-        }
-        Set<ColumnFamily> missing = store.missingFamilies();
-        if (!missing.isEmpty()) {
-            throw new DataCorruptionException(
-                    "data directory %s has lost the column family %s"
-                            .formatted(directory, missing.iterator().next().familyName()));
+        try {
+            if (stored == null) {
+                create(directory, store);
+            } else if (!missing.isEmpty()) {
+                throw new DataCorruptionException(
+                        "data directory %s has lost the column family %s"
+                                .formatted(directory, missing.iterator().next().familyName()));
+            } else {
+                upgrade(directory, store, StateValue.toU32(StateKey.FORMAT, stored));
+            }
+        } catch (RocksDBException e) {
+            throw RocksErrors.onOpen(directory, e);
         }
     }
 
-    private static void create(Path directory, RocksStore store) {
+    private static void create(Path directory, RocksStore store) throws RocksDBException {
         if (!store.isEmpty()) {
             throw new DataDirectoryUnusableException(
                     "data directory " + directory + " contains data that FlareDB did not write");
         }
+        store.createFamilies(List.copyOf(store.missingFamilies()));
+        writeVersion(store);
+    }
+
+    /**
+     * Format 17 adds records and log commands to format 16, and reads those of format 16 as they
+     * are. The upgrade is therefore one atomic write, which precedes the first new record.
+     */
+    private static void upgrade(Path directory, RocksStore store, int version)
+            throws RocksDBException {
+        if (version < VERSION) {
+            writeVersion(store);
+            LOG.info(
+                    "upgraded data directory {} from format {} to format {}",
+                    directory,
+                    version,
+                    VERSION);
+        }
+    }
+
+    private static void writeVersion(RocksStore store) throws RocksDBException {
         try (WriteBatch batch = new WriteBatch()) {
-            store.createFamilies(List.copyOf(store.missingFamilies()));
             batch.put(
                     store.handle(ColumnFamily.RAFT_STATE),
                     StateKey.FORMAT.encode(),
                     StateValue.ofU32(VERSION));
             store.writeThenSync(batch);
-        } catch (RocksDBException e) {
-            throw RocksErrors.onOpen(directory, e);
         }
     }
 }

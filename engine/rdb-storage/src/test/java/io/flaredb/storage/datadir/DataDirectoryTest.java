@@ -14,15 +14,20 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.WriterProcess;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
+import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -123,15 +128,53 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {16, 18})
-    void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
+    @ValueSource(ints = {StoreFormat.VERSION + 1, -1})
+    void rejectsDirectoryOfANewerReleaseUnchanged(int version) throws IOException {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
-        var files = DataDirectory.list(dir, "*");
+        RawStore.addFamily(dir, "later");
+        Files.writeString(Files.createDirectories(dir.resolve("staging")).resolve("1.sst"), "x");
+        var before = contents();
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 17");
-        assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
+                "has format %s, which a newer release of FlareDB wrote"
+                        .formatted(Integer.toUnsignedString(version)));
+        assertThat(contents()).isEqualTo(before);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {7, 10, 13, StoreFormat.FIRST_RELEASED - 1})
+    void rejectsUnreleasedFormatUnchangedAndNamesAWayToCarryItsKeysOver(int version)
+            throws IOException {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(version);
+        RawStore.dropFamily(dir, ColumnFamily.LARGE_CAS);
+        var before = contents();
+
+        assertUnusable("has format " + version);
+        assertUnusable("docs/how-to/migrate-early-formats.md");
+        assertThat(contents()).isEqualTo(before);
+    }
+
+    @Test
+    void marksAnEarlierFormatAsUpgradedSoThatItsReleaseCannotMisreadNewRecords() {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(StoreFormat.FIRST_RELEASED);
+
+        StorageEngine.open(dir, OPTIONS).close();
+
+        assertThat(RawStore.get(dir, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode())))
+                .isEqualTo(StateValue.ofU32(StoreFormat.VERSION));
+    }
+
+    private Map<Path, Bytes> contents() throws IOException {
+        Map<Path, Bytes> contents = new HashMap<>();
+        try (Stream<Path> tree = Files.walk(dir)) {
+            for (Path file : tree.filter(Files::isRegularFile).toList()) {
+                contents.put(file, Bytes.wrap(Files.readAllBytes(file)));
+            }
+        }
+        return contents;
     }
 
     @Test

@@ -1,5 +1,10 @@
 package io.flaredb.server.checkpoint;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.UnknownFieldSet;
+import com.google.protobuf.UnknownFieldSet.Field;
+import io.flaredb.proto.pd.LogPosition;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.time.TaskScheduler;
@@ -42,8 +47,24 @@ public final class CheckpointFile implements AutoCloseable {
     public CheckpointFile(TaskScheduler scheduler, Path dataDir, Runnable checkDirectory) {
         this.file = new ChecksummedFile(dataDir, NAME, checkDirectory);
         this.scheduler = scheduler;
-        this.stored = file.read(PdCheckpoint.parser(), PdCheckpoint.getDefaultInstance());
+        this.stored = file.read(CheckpointFile::parse, PdCheckpoint.getDefaultInstance());
         this.latest = new AtomicReference<>(stored);
+    }
+
+    /** Format 16 stores each log position as a number, which protobuf would skip as unknown. */
+    private static PdCheckpoint parse(ByteString bytes) throws InvalidProtocolBufferException {
+        PdCheckpoint.Builder checkpoint = PdCheckpoint.newBuilder().mergeFrom(bytes);
+        Field positions =
+                UnknownFieldSet.parseFrom(bytes).getField(PdCheckpoint.LOG_POSITIONS_FIELD_NUMBER);
+        for (ByteString encoded : positions.getLengthDelimitedList()) {
+            UnknownFieldSet entry = UnknownFieldSet.parseFrom(encoded);
+            for (long position : entry.getField(2).getVarintList()) {
+                checkpoint.putLogPositions(
+                        entry.getField(1).getVarintList().getFirst(),
+                        LogPosition.newBuilder().setPosition(position).build());
+            }
+        }
+        return checkpoint.build();
     }
 
     /** Returns the latest checkpoint, which may not be durable yet. Empty if there is none. */

@@ -1,8 +1,8 @@
 package io.flaredb.server.checkpoint;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
-import com.google.protobuf.Parser;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.datadir.DataDirectory;
@@ -21,12 +21,16 @@ import java.util.zip.CRC32C;
  * @param checkDirectory throws a {@link StorageException} if the directory has been replaced
  */
 record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
+    interface Decoder<M> {
+        M decode(ByteString message) throws InvalidProtocolBufferException;
+    }
+
     /**
      * Reads the message, or returns {@code absent} if the file does not exist.
      *
      * @throws StorageException if the file cannot be read or is corrupt
      */
-    <M> M read(Parser<M> parser, M absent) {
+    <M> M read(Decoder<M> decoder, M absent) {
         Path file = dataDir.resolve(name);
         if (!Files.exists(file)) {
             return absent;
@@ -37,7 +41,7 @@ record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
                     || content.getInt() != checksum(content.slice())) {
                 throw new InvalidProtocolBufferException("wrong checksum");
             }
-            return parser.parseFrom(content);
+            return decoder.decode(ByteString.copyFrom(content));
         } catch (InvalidProtocolBufferException e) {
             throw new DataCorruptionException(
                     file

@@ -54,7 +54,7 @@ public final class PolicyFile implements AutoCloseable {
         this.scheduler = scheduler;
         PushPolicyRequest none = PushPolicyRequest.getDefaultInstance();
         this.latest = new AtomicReference<>(none);
-        PushPolicyRequest stored = file.read(PushPolicyRequest.parser(), none);
+        PushPolicyRequest stored = file.read(PushPolicyRequest::parseFrom, none);
         if (clusterId != 0 && stored.getClusterId() == clusterId) {
             enforce(stored);
             storedRevision = revision();
