@@ -67,10 +67,10 @@ final class StoreJoiner {
                         registered.getStoreId());
         assignedIdentity = joined;
         int version = registered.getClusterVersion(); // 0: a rebuilt PD has not determined it yet
-        if (version != 0 && version < ClusterVersion.LATEST) {
-            throw PdException.rejected(
-                    "the cluster version is %d, but this build supports only version %d; run the same build as the other nodes"
-                            .formatted(version, ClusterVersion.LATEST));
+        if (version != 0 && version < ClusterVersion.OLDEST) {
+            throw PdException.upgradePending(
+                    "the cluster version is %d, and this release serves from version %d; stop all nodes of the older release, and start them with this one"
+                            .formatted(version, ClusterVersion.OLDEST));
         }
         node.clusterVersion.raiseTo(version);
         if (!joined.equals(stored)) {

@@ -489,10 +489,14 @@ public final class StoreServer implements AutoCloseable {
                 if (!e.isRetryable()) {
                     throw e.isRejection() ? e.withPrefix("data directory " + dataDir) : e;
                 }
-                if (scheduler.nanoTime() - deadlineNanos >= 0) {
+                if (e.isUpgradePending()) {
+                    waitingFor = "the upgrade of the other nodes";
+                    deadlineNanos = scheduler.nanoTime() + options.joinTimeout().toNanos();
+                } else if (scheduler.nanoTime() - deadlineNanos >= 0) {
                     throw e;
+                } else {
+                    waitingFor = "the placement driver";
                 }
-                waitingFor = "the placement driver";
                 detail = ": " + e.getMessage(); // may differ between attempts
             }
             server.setWaitingFor(
@@ -514,7 +518,7 @@ public final class StoreServer implements AutoCloseable {
      * Logs what the store is waiting for, and warns once if the wait becomes long. A new cluster
      * may wait for its other stores or for {@code flaredb init} for any length of time.
      *
-     * @param problem why the placement driver is unavailable; empty if it is available
+     * @param problem why the store cannot register; empty if it has registered
      */
     private void logWait(String waitingFor, String problem) {
         boolean isExpected =

@@ -15,6 +15,7 @@ import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
@@ -234,12 +235,17 @@ class StoreNodeTest {
     }
 
     @Test
-    void doesNotJoinAClusterOfAnEarlierBuild() {
-        pd.clusterVersion = 3;
+    void waitsUntilTheClusterVersionIsOneAtWhichItServes() {
+        pd.clusterVersion = ClusterVersion.OLDEST - 1;
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, _ -> {})) {
             assertThatThrownBy(() -> node.join(pd, FakeClusterClient.of(node), ""))
-                    .hasMessageStartingWith(
-                            "the cluster version is 3, but this build supports only");
+                    .isInstanceOfSatisfying(
+                            PdException.class, e -> assertThat(e.isRetryable()).isTrue())
+                    .hasMessageContaining("stop all nodes of the older release");
+
+            pd.clusterVersion = ClusterVersion.OLDEST;
+            assertThat(node.join(pd, FakeClusterClient.of(node), "")).isZero();
+            assertThat(node.clusterVersion().get()).isEqualTo(ClusterVersion.OLDEST);
         }
     }
 

@@ -11,10 +11,20 @@ import org.jspecify.annotations.Nullable;
 /**
  * The highest cluster version that a store has learned. The placement driver raises the cluster
  * version when every node supports a higher one, and never lowers it. Thread-safe.
+ *
+ * <p>A log command, record or RPC that the previous release does not know has a gate: it is used
+ * only from the cluster version that introduces it. When {@link #OLDEST} reaches that version, the
+ * gate is deleted.
  */
 public final class ClusterVersion {
-    /** The only version that this release supports. Lower numbers belong to unreleased builds. */
+    /** The highest version that this release supports. */
     public static final int LATEST = 15;
+
+    /**
+     * The lowest version at which this release serves, beside the nodes of an earlier release. In a
+     * cluster of a lower version, its stores wait until no older node is running.
+     */
+    public static final int OLDEST = 15;
 
     /** The version of this process. Its software is empty unless it runs from the packaged jars. */
     public static final NodeVersion LOCAL =

@@ -50,6 +50,7 @@ import io.flaredb.proto.pd.TrafficSample;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.List;
@@ -165,7 +166,9 @@ public final class PlacementDriver implements AutoCloseable {
                 new PolicyPusher(
                         clusterId, state, environment.channelCredentials(), liveness::isDown);
         this.oracle = oracle;
-        this.upgrade = new VersionUpgrade(state, options.version());
+        this.upgrade =
+                new VersionUpgrade(
+                        state, options.version(), ClusterVersion.OLDEST, liveness::isDown);
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.routes =
@@ -313,7 +316,11 @@ public final class PlacementDriver implements AutoCloseable {
         storeMonitor.forget(store.id());
         steps.stability().connected(store.id());
         steps.requestRound();
-        upgrade.attemptAsOnlyMember(); // An embedded placement driver has no membership thread.
+        if (registration.address().isEmpty()) {
+            upgrade.attemptEmbedded(); // An embedded placement driver has no membership thread.
+        } else {
+            upgrade.attemptAsOnlyMember();
+        }
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
@@ -357,6 +364,10 @@ public final class PlacementDriver implements AutoCloseable {
         return response.setBootstrapped(after.isBootstrapped())
                 .addAllRegions(after.regionsOn(storeId).toList())
                 .build();
+    }
+
+    public VersionUpgrade versionUpgrade() {
+        return upgrade;
     }
 
     /** Allocates a peer ID. IDs are never 0 and are never reused, even after a restart. */
@@ -406,6 +417,11 @@ public final class PlacementDriver implements AutoCloseable {
                                 request,
                                 environment.clock().currentTimeMillis()));
         StoreRecord store = after.requireStore(request.getStoreId());
+        String tooOld =
+                ClusterVersion.findProblem(store.status().getVersion(), after.clusterVersion());
+        if (tooOld != null) { // It was partitioned when the version rose. This error stops it.
+            throw new PlacementDriverException.AddressTaken("this store " + tooOld);
+        }
         StoreHeartbeatResponse.Builder response =
                 StoreHeartbeatResponse.newBuilder()
                         .setLogPosition(store.stats().getLogPosition())

@@ -2,7 +2,6 @@ package io.flaredb.pd.membership;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
-import io.flaredb.pd.driver.VersionUpgrade;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.replication.LeaderTerm;
@@ -120,8 +119,7 @@ final class MemberChanger {
 
     /** Raises the cluster version if all stores and members support a higher one. */
     void raiseClusterVersion() {
-        new VersionUpgrade(term.metadata(), node.options().version())
-                .attempt(() -> probeVersions().get());
+        term.driver().versionUpgrade().attempt(() -> probeVersions().get());
     }
 
     /**

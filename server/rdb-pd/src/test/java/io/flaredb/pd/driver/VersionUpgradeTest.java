@@ -69,8 +69,7 @@ class VersionUpgradeTest {
             var heartbeat =
                     Requests.heartbeat(pd.clusterId(), 1).toBuilder().setVersion(NEW).build();
             pd.leader().storeHeartbeat(heartbeat);
-            new VersionUpgrade(pd.leaderTerm().metadata(), NEW)
-                    .attempt(() -> Map.of(pd.memberId(), NEW));
+            pd.leader().versionUpgrade().attempt(() -> Map.of(pd.memberId(), NEW));
 
             assertThat(pd.leader().storeHeartbeat(heartbeat).getClusterVersion())
                     .isEqualTo(ClusterVersion.LATEST);
@@ -81,7 +80,8 @@ class VersionUpgradeTest {
     void oldStoreThatRegistersWhileTheMembersAreProbedPreventsTheUpgrade() {
         open(OLD).close();
         try (PdNode pd = open(NEW)) {
-            new VersionUpgrade(pd.leaderTerm().metadata(), NEW)
+            pd.leader()
+                    .versionUpgrade()
                     .attempt(() -> {
                         register(pd, 1, OLD);
                         return Map.of(pd.memberId(), NEW);
@@ -89,6 +89,57 @@ class VersionUpgradeTest {
 
             assertThat(pd.state().clusterVersion()).isEqualTo(1);
         }
+    }
+
+    @Test
+    void storeThatIsDownKeepsItsRollbackPossibleIfTheReleasesServeTogether() {
+        try (PdNode pd = openWithOldStore()) {
+            new VersionUpgrade(pd.leaderTerm().metadata(), NEW, 1, _ -> true).attemptAsOnlyMember();
+
+            assertThat(pd.state().clusterVersion()).isEqualTo(1);
+        }
+    }
+
+    @Test
+    void memberThatDoesNotRespondKeepsItsRollbackPossibleIfTheReleasesServeTogether() {
+        open(OLD).close();
+        try (PdNode pd = open(NEW)) {
+            new VersionUpgrade(pd.leaderTerm().metadata(), NEW, 1, _ -> true).attempt(Map::of);
+
+            assertThat(pd.state().clusterVersion()).isEqualTo(1);
+        }
+    }
+
+    @Test
+    void lostStoreDoesNotKeepTheClusterBelowTheOldestVersionAndIsStoppedIfItStillRuns() {
+        try (PdNode pd = openWithOldStore()) {
+            new VersionUpgrade(pd.leaderTerm().metadata(), NEW, ClusterVersion.OLDEST, _ -> true)
+                    .attemptAsOnlyMember();
+
+            assertThat(pd.state().clusterVersion()).isEqualTo(ClusterVersion.OLDEST);
+            var heartbeat =
+                    Requests.heartbeat(pd.clusterId(), 1).toBuilder().setVersion(OLD).build();
+            assertThatThrownBy(() -> pd.leader().storeHeartbeat(heartbeat))
+                    .isInstanceOf(PlacementDriverException.AddressTaken.class)
+                    .hasMessageContaining("run a newer release");
+        }
+    }
+
+    @Test
+    void embeddedStoreDoesNotWaitForOtherStores() {
+        try (PdNode pd = openWithOldStore()) {
+            var embedded = Requests.register(new UUID(0, 2), "").toBuilder().setVersion(NEW);
+
+            assertThat(pd.leader().registerStore(embedded.build()).getClusterVersion())
+                    .isEqualTo(ClusterVersion.OLDEST);
+        }
+    }
+
+    private PdNode openWithOldStore() {
+        try (PdNode pd = open(OLD)) {
+            register(pd, 1, OLD);
+        }
+        return open(NEW);
     }
 
     @Test

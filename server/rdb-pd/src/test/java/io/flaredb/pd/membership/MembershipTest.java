@@ -321,11 +321,10 @@ class MembershipTest {
                 .extracting(status -> status.getVersion().getMaxClusterVersion())
                 .containsExactly(ClusterVersion.LATEST, 1, ClusterVersion.LATEST);
         whileLeader(third, upgrade);
-        second.close();
-        whileLeader(third, upgrade);
         assertThat(third.node.state().clusterVersion())
-                .as("an old or unreachable member prevents the upgrade")
+                .as("an old member prevents the upgrade")
                 .isEqualTo(1);
+        second.close();
 
         MemberProcess restarted = start("b", secondPort, third);
         eventually().until(() -> restarted.node.state().clusterVersion() == ClusterVersion.LATEST);

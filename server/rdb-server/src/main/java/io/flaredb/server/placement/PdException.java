@@ -14,6 +14,7 @@ public final class PdException extends RuntimeException {
     private enum Kind {
         UNREACHABLE,
         ADDRESS_TAKEN,
+        UPGRADE_PENDING,
         REJECTED,
         UNSUPPORTED
     }
@@ -41,6 +42,11 @@ public final class PdException extends RuntimeException {
         return new PdException(message, Kind.ADDRESS_TAKEN, cause);
     }
 
+    /** The cluster version is too low for this release, until PD raises it. Retryable. */
+    public static PdException upgradePending(String message) {
+        return new PdException(message, Kind.UPGRADE_PENDING, null);
+    }
+
     /** PD rejected the request. Not retryable. */
     public static PdException rejected(String message, Throwable cause) {
         return new PdException(message, Kind.REJECTED, cause);
@@ -66,6 +72,10 @@ public final class PdException extends RuntimeException {
         return kind == Kind.ADDRESS_TAKEN;
     }
 
+    public boolean isUpgradePending() {
+        return kind == Kind.UPGRADE_PENDING;
+    }
+
     /** Returns whether PD rejected the request permanently. */
     public boolean isRejection() {
         return kind == Kind.REJECTED;
@@ -74,7 +84,7 @@ public final class PdException extends RuntimeException {
     /** Returns whether a retry may succeed. */
     public boolean isRetryable() {
         return switch (kind) {
-            case UNREACHABLE, ADDRESS_TAKEN -> true;
+            case UNREACHABLE, ADDRESS_TAKEN, UPGRADE_PENDING -> true;
             case REJECTED, UNSUPPORTED -> false;
         };
     }
