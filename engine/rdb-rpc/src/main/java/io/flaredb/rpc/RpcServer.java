@@ -257,7 +257,7 @@ public final class RpcServer implements AutoCloseable {
                                 loops,
                                 keepAlive)
                         .decompressorRegistry(NO_DECOMPRESSORS)
-                        .fallbackHandlerRegistry(new WrongPortResponder(internalServices))
+                        .fallbackHandlerRegistry(new RejectedMethods(internalServices))
                         .addServices(definitions)
                         .addStreamTracerFactory(InboundProgress.FACTORY)
                         .intercept(new EagerHeadersInterceptor());

@@ -3,12 +3,7 @@ package io.flaredb.rpc;
 import com.google.protobuf.Empty;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.connection.ProtocolSniffer;
-import io.grpc.HandlerRegistry;
-import io.grpc.Metadata;
-import io.grpc.MethodDescriptor;
-import io.grpc.ServerCall;
 import io.grpc.ServerMethodDefinition;
-import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
@@ -18,50 +13,27 @@ import io.grpc.netty.shaded.io.netty.channel.socket.DuplexChannel;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolNames;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
-import io.grpc.protobuf.ProtoUtils;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Tells the clients of etcd, which uses the same default port, where its API is. Thread-safe. */
-final class WrongPortResponder extends HandlerRegistry {
+final class WrongPortResponder {
     private static final String MESSAGE =
             "flaredb: this port serves FlareDB's own gRPC API; for the etcd API, start the node with --etcd-addr and connect to that address";
 
     private static final List<String> ETCD_PACKAGES =
             List.of("etcdserverpb.", "v3lockpb.", "v3electionpb.");
 
-    /** Stands for all methods, so that a caller cannot create time series. */
     private static final ServerMethodDefinition<Empty, Empty> REJECTION =
-            ServerMethodDefinition.create(
-                    MethodDescriptor.newBuilder(
-                                    ProtoUtils.marshaller(Empty.getDefaultInstance()),
-                                    ProtoUtils.marshaller(Empty.getDefaultInstance()))
-                            .setType(MethodDescriptor.MethodType.UNKNOWN)
-                            .setFullMethodName(AccessRule.WRONG_PORT_METHOD)
-                            .build(),
-                    (call, _) -> {
-                        call.close(Status.UNIMPLEMENTED.withDescription(MESSAGE), new Metadata());
-                        return new ServerCall.Listener<>() {};
-                    });
+            RejectedMethods.define(
+                    AccessRule.WRONG_PORT_METHOD, Status.UNIMPLEMENTED.withDescription(MESSAGE));
 
-    private final HandlerRegistry others;
+    private WrongPortResponder() {}
 
-    WrongPortResponder(HandlerRegistry others) {
-        this.others = others;
-    }
-
-    @Override
-    public List<ServerServiceDefinition> getServices() {
-        return others.getServices();
-    }
-
-    @Override
-    public @Nullable ServerMethodDefinition<?, ?> lookupMethod(
-            String name, @Nullable String authority) {
-        return ETCD_PACKAGES.stream().anyMatch(name::startsWith)
-                ? REJECTION
-                : others.lookupMethod(name, authority);
+    /** Returns the rejection of a method if it belongs to etcd's API, and otherwise null. */
+    static @Nullable ServerMethodDefinition<?, ?> lookupMethod(String name) {
+        return ETCD_PACKAGES.stream().anyMatch(name::startsWith) ? REJECTION : null;
     }
 
     /**

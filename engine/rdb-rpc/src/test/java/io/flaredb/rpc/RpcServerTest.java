@@ -243,6 +243,22 @@ class RpcServerTest {
     }
 
     @Test
+    void tellsAClientThatCallsARetiredMethodThatItIsTooOld() {
+        assertThatThrownBy(() -> call("flaredb.kv.v1.FlareKv/BatchCommands"))
+                .hasMessageStartingWith("PERMISSION_DENIED: this client is too old");
+        assertThatThrownBy(() -> call("flaredb.kv.v1.FlareKv/OfALaterRelease"))
+                .hasMessageStartingWith("UNIMPLEMENTED");
+    }
+
+    private void call(String method) {
+        ClientCalls.blockingUnaryCall(
+                channel,
+                GatedService.WAIT.toBuilder().setFullMethodName(method).build(),
+                CallOptions.DEFAULT,
+                HealthCheckRequest.getDefaultInstance());
+    }
+
+    @Test
     void rejectsCompressedMessages() {
         assertThatThrownBy(() ->
                         HealthGrpc.newBlockingStub(channel)

@@ -270,8 +270,7 @@ class DaemonCommandsTest {
             assertRejected(
                     "placement driver at "
                             + notPd
-                            + " does not support this operation; it may be another kind of server"
-                            + " or an older version",
+                            + " does not support this operation; check that it is a FlareDB server of the client's release or a later one",
                     "server",
                     "--addr",
                     ANY,

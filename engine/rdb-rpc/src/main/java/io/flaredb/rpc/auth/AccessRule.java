@@ -43,10 +43,14 @@ public enum AccessRule {
     /** The name under which a server rejects the calls of etcd's clients. */
     public static final String WRONG_PORT_METHOD = "etcdserverpb/WrongPort";
 
+    /** The name under which a server rejects the methods of clients that are too old. */
+    public static final String RETIRED_METHOD = "flaredb/Retired";
+
     private static final Map<String, AccessRule> BY_METHOD = new HashMap<>();
 
     static {
         BY_METHOD.put(WRONG_PORT_METHOD, PUBLIC);
+        BY_METHOD.put(RETIRED_METHOD, PUBLIC);
         PUBLIC.appliesTo(HealthGrpc.getCheckMethod(), HealthGrpc.getWatchMethod());
         AUTHENTICATED.appliesTo(
                 ServerReflectionGrpc.getServerReflectionInfoMethod(),

@@ -373,7 +373,7 @@ record StoreRpcClient(
             long waitedNanos,
             RetryState state) {
         if (failed.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            return onRegionMissing(route, "is another kind of server or an older version", state);
+            return onRegionMissing(route, "does not serve the key-value API", state);
         }
         if (ErrorClassifier.isDenial(failed.status())) { // the store is healthy
             return ErrorClassifier.ofRead(route.store(), failed);

@@ -42,8 +42,7 @@ public final class ErrorClassifier {
             case UNIMPLEMENTED ->
                     new RequestRejectedException(
                             peer
-                                    + " does not support this operation; it may be"
-                                    + " another kind of server or an older version",
+                                    + " does not support this operation; check that it is a FlareDB server of the client's release or a later one",
                             failed);
             case DATA_LOSS ->
                     new CorruptionException(

@@ -327,7 +327,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
             assertThatThrownBy(() -> client.raw().get(KEY))
                     .isInstanceOf(RequestRejectedException.class)
                     .hasMessageContaining("placement driver at " + storeServer.address())
-                    .hasMessageContaining("may be another kind of server");
+                    .hasMessageContaining("check that it is a FlareDB server");
         }
     }
 

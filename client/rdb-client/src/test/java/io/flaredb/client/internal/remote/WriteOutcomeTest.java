@@ -184,6 +184,6 @@ class WriteOutcomeTest extends SingleStoreFixture {
         assertUnavailable(
                 () -> db.raw().put(KEY, VALUE),
                 placementServer.address(),
-                "is another kind of server");
+                "does not serve the key-value API");
     }
 }
