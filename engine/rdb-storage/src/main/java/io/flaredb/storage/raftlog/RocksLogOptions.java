@@ -3,8 +3,8 @@ package io.flaredb.storage.raftlog;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import io.flaredb.storage.rocks.RocksOptionsFactory;
+import io.flaredb.storage.rocks.TableFormat;
 import java.util.Properties;
-import org.rocksdb.BlockBasedTableConfig;
 import org.rocksdb.ColumnFamilyOptions;
 import org.rocksdb.CompressionType;
 import org.rocksdb.DBOptions;
@@ -95,7 +95,7 @@ final class RocksLogOptions implements AutoCloseable {
                 .setHardPendingCompactionBytesLimit(0)
                 // The replication layer caches recent entries, and older ones are read only once.
                 .setTableFormatConfig(
-                        new BlockBasedTableConfig().setNoBlockCache(true).setBlockSize(16 * KIB));
+                        TableFormat.newConfig().setNoBlockCache(true).setBlockSize(16 * KIB));
     }
 
     @Override

@@ -112,7 +112,8 @@ public final class NativeLibrary {
      * Checks that the native library is loaded.
      *
      * @param dataDir the data directory to name in the error message
-     * @throws DataDirectoryUnusableException if loading failed, or RocksDB is too old
+     * @throws DataDirectoryUnusableException if loading failed, or RocksDB is too old for FlareDB
+     *     or for the files in the directory
      */
     public static void require(Path dataDir) {
         if (LOAD_FAILURE != null) {
@@ -127,6 +128,7 @@ public final class NativeLibrary {
                     LOAD_FAILURE);
         }
         requireVersion(dataDir, RocksDB.rocksdbVersion());
+        TableFormat.requireReadable(dataDir, RocksDB.rocksdbVersion());
     }
 
     static void requireVersion(Path dataDir, RocksDB.Version found) {

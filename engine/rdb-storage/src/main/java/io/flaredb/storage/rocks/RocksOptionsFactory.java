@@ -3,7 +3,6 @@ package io.flaredb.storage.rocks;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import java.util.Properties;
-import org.rocksdb.BlockBasedTableConfig;
 import org.rocksdb.BloomFilter;
 import org.rocksdb.Cache;
 import org.rocksdb.ColumnFamilyOptions;
@@ -150,9 +149,8 @@ public final class RocksOptionsFactory implements AutoCloseable {
                 .setMaxOpenFiles(maxOpenFiles)
                 .setTableCacheNumshardbits(OpenFileLimits.tableCacheShardBits(maxOpenFiles))
                 .setParanoidChecks(true)
-                // Tolerate only a torn last record, which a power loss can leave and which was
-                // never acknowledged. The default, point-in-time recovery, silently drops
-                // everything after a corrupt byte.
+                // Tolerate only a short last record. WalVerifier finds the other torn writes. The
+                // default, point-in-time recovery, silently drops everything after a corrupt byte.
                 .setWalRecoveryMode(WALRecoveryMode.TolerateCorruptedTailRecords)
                 // A recycled WAL file ends with stale records, which hide its real end.
                 .setRecycleLogFileNum(0)
@@ -203,7 +201,7 @@ public final class RocksOptionsFactory implements AutoCloseable {
                 .setHardPendingCompactionBytesLimit(MAX_PENDING_COMPACTION_BYTES)
                 .setCompressionType(CompressionType.LZ4_COMPRESSION)
                 .setTableFormatConfig(
-                        new BlockBasedTableConfig()
+                        TableFormat.newConfig()
                                 .setBlockCache(blockCache)
                                 .setCacheIndexAndFilterBlocks(true)
                                 .setCacheIndexAndFilterBlocksWithHighPriority(true)
