@@ -51,7 +51,7 @@ public final class StoreFormat {
     private StoreFormat() {}
 
     /**
-     * Checks that this release can open a directory, without modifying any file.
+     * Checks that this release can open a directory. It only discards torn writes.
      *
      * @throws DataDirectoryUnusableException if its format is too old or too new
      */
@@ -84,7 +84,7 @@ public final class StoreFormat {
 
     /** Reads the version without the other column families, which differ between formats. */
     private static byte @Nullable [] readOffline(Path directory) {
-        RocksDirectory.verifyWals(directory); // RocksDB can loop forever on a corrupt one
+        RocksDirectory.discardTornWrites(directory); // RocksDB can loop forever on a corrupt WAL
         byte[] name = ColumnFamily.RAFT_STATE.nameBytes();
         try (Options options = new Options().setMaxOpenFiles(MAX_OPEN_FILES);
                 DBOptions database = new DBOptions(options);

@@ -15,6 +15,7 @@ import io.flaredb.storage.datadir.GroupSync;
 import io.flaredb.storage.datadir.SlowSyncLog;
 import io.flaredb.storage.rocks.NativeLibrary;
 import io.flaredb.storage.rocks.RocksDirectory;
+import io.flaredb.storage.rocks.WalWriter;
 import io.flaredb.storage.rocks.WriteStallRetry;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -50,8 +51,8 @@ import org.slf4j.LoggerFactory;
  * <p>The durable position is the RocksDB sequence number of the last synced write. Every WAL record
  * and the MANIFEST persist that counter, so recovery never yields a lower value.
  *
- * <p>Opening discards a torn write at the tail, which was never acknowledged, and throws {@link
- * DataCorruptionException} for any other corruption. After a write or fsync has failed, all later
+ * <p>Opening discards torn writes, which were never synced, and throws {@link
+ * DataCorruptionException} if synced data is damaged. After a write or fsync has failed, all later
  * writes fail until the store is reopened.
  *
  * <p>Thread-safe.
@@ -73,6 +74,7 @@ public final class RaftLogStore implements AutoCloseable {
     private final Path path;
     private final RocksLogOptions options;
     private final RocksDB rocks;
+    private final WalWriter wal;
     private final List<ColumnFamilyHandle> handles;
     private final ColumnFamilyHandle entries;
     private final ColumnFamilyHandle state;
@@ -119,9 +121,7 @@ public final class RaftLogStore implements AutoCloseable {
         this.space = new DiskSpaceMonitor(dataDirectory, storage);
         this.stallRetry =
                 new WriteStallRetry(
-                        () -> property(WriteStallRetry.BACKGROUND_ERRORS),
-                        space::makeRoomForRetry,
-                        System::nanoTime);
+                        this::backgroundErrors, space::makeRoomForRetry, System::nanoTime);
         this.options = new RocksLogOptions(storage);
         this.handles = new ArrayList<>();
         options.database().setCreateIfMissing(create).setCreateMissingColumnFamilies(create);
@@ -137,6 +137,7 @@ public final class RaftLogStore implements AutoCloseable {
             unsynced.close();
             throw RocksErrors.onOpen(path, e);
         }
+        this.wal = new WalWriter(path, rocks);
         this.entries = handles.get(FAMILIES.indexOf("raft_log"));
         this.state = handles.get(FAMILIES.indexOf("raft_state"));
         // Recovery has flushed the WAL to new, synced SST files, so all recovered writes are
@@ -169,6 +170,7 @@ public final class RaftLogStore implements AutoCloseable {
     public static RaftLogStore open(DataDirectory dataDirectory, StorageOptions options) {
         verifyFiles(dataDirectory.path());
         RaftLogStore store = new RaftLogStore(dataDirectory, options, false);
+        store.wal.start();
         try {
             store.verifyChecksums();
         } catch (RocksDBException e) {
@@ -197,7 +199,7 @@ public final class RaftLogStore implements AutoCloseable {
                     "data directory %s is corrupt: the Raft log in %s/ is missing"
                             .formatted(dataDirectory, DIRECTORY));
         }
-        RocksDirectory.verifyWals(path);
+        RocksDirectory.discardTornWrites(path);
         List<String> present = RocksDirectory.columnFamilies(path, FAMILIES);
         for (String family : FAMILIES) {
             if (!present.contains(family)) {
@@ -310,12 +312,12 @@ public final class RaftLogStore implements AutoCloseable {
     /** Waits outside RocksDB, which would wait indefinitely after a flush has filled the disk. */
     private void writeRetryingStalls(WriteBatch batch) throws RocksDBException {
         try {
-            rocks.write(unsynced, batch);
+            wal.write(unsynced, batch);
         } catch (RocksDBException e) {
             if (!RocksErrors.isStall(e)) {
                 throw e;
             }
-            stallRetry.retry(() -> rocks.write(unsynced, batch));
+            stallRetry.retry(() -> wal.write(unsynced, batch));
         }
     }
 
@@ -338,7 +340,7 @@ public final class RaftLogStore implements AutoCloseable {
         }
         long startNanos = System.nanoTime();
         try {
-            slowSyncs.run(path, rocks::syncWal);
+            slowSyncs.run(path, wal::sync);
         } catch (RocksDBException e) {
             throw fail(e);
         }
@@ -425,6 +427,11 @@ public final class RaftLogStore implements AutoCloseable {
         return true;
     }
 
+    /** Returns the number of failed flushes and compactions, which only the default family has. */
+    long backgroundErrors() {
+        return read(open -> open.getLongProperty(WriteStallRetry.BACKGROUND_ERRORS));
+    }
+
     private long property(String name) {
         return read(open -> open.getLongProperty(entries, name));
     }
@@ -481,6 +488,7 @@ public final class RaftLogStore implements AutoCloseable {
         nativeLock.writeLock().lock();
         try {
             closed = true;
+            wal.close();
             if (!abandoned.get()) {
                 handles.forEach(ColumnFamilyHandle::close);
                 rocks.close();

@@ -5,11 +5,14 @@ import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.datadir.DataDirectory;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collection;
 import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
@@ -18,15 +21,18 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Inspects and protects the files of a RocksDB instance. The data instance and the Raft log
- * instance both run these checks before they let RocksDB open a directory. No method modifies it.
+ * instance both run these checks before they let RocksDB open a directory.
  */
 public final class RocksDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(RocksDirectory.class);
 
     /** Names the current MANIFEST. Without this file RocksDB treats a directory as empty. */
-    private static final String CURRENT = "CURRENT";
+    static final String CURRENT = "CURRENT";
 
     private static final String DATA_FILES = "*.{sst,log}";
+
+    private static final Pattern NUMBERED_FILE =
+            Pattern.compile("(?:MANIFEST-)?(\\d{1,18})(?:\\.log)?");
 
     private RocksDirectory() {}
 
@@ -70,18 +76,32 @@ public final class RocksDirectory {
                 .sum();
     }
 
+    /** Returns the number in the name of a WAL or MANIFEST file, or -1 for another name. */
+    static long fileNumber(Path file) {
+        Matcher name = NUMBERED_FILE.matcher(file.getFileName().toString());
+        return name.matches() ? Long.parseLong(name.group(1)) : -1;
+    }
+
     /**
-     * Checks the WAL and MANIFEST files for corruption that RocksDB would mistake for a torn tail.
+     * Verifies the WAL and MANIFEST files, and cuts off the torn writes that RocksDB would misread.
      *
-     * @throws DataCorruptionException if there is any
+     * @throws DataCorruptionException if synced data is damaged or missing. Nothing is cut off then
      */
-    public static void verifyWals(Path directory) {
-        for (Path file : DataDirectory.list(directory, "{MANIFEST-*,*.log}")) {
-            try {
-                WalVerifier.check(file);
-            } catch (IOException e) {
-                throw DataDirectory.unusable(directory, e);
+    public static void discardTornWrites(Path directory) {
+        try {
+            // Newest first, so that a crash leaves no writes behind a gap.
+            for (WalVerifier.TornTail tail : WalVerifier.verify(directory).reversed()) {
+                try (RandomAccessFile file = new RandomAccessFile(tail.file().toFile(), "rw")) {
+                    LOG.warn(
+                            "discarding a torn write: the last {} bytes of {}",
+                            file.length() - tail.offset(),
+                            tail.file());
+                    file.setLength(tail.offset());
+                    file.getFD().sync();
+                }
             }
+        } catch (IOException e) {
+            throw DataDirectory.unusable(directory, e);
         }
     }
 

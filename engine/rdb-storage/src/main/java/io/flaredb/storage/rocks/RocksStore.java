@@ -68,6 +68,7 @@ public final class RocksStore implements AutoCloseable {
     private final AtomicBoolean abandoned = new AtomicBoolean();
     private final RocksOptionsFactory rocksOptions;
     private final RocksDB rocks;
+    private final WalWriter wal;
     private final GroupSync<RocksDBException> sync;
     private final WriteStallRetry stallRetry;
     private final RowCache cache;
@@ -103,7 +104,8 @@ public final class RocksStore implements AutoCloseable {
         this.directory = directory;
         this.rocksOptions = rocksOptions;
         this.rocks = rocks;
-        this.sync = new GroupSync<>(rocks::syncWal, RocksStore::syncFailure);
+        this.wal = new WalWriter(directory, rocks);
+        this.sync = new GroupSync<>(wal::sync, RocksStore::syncFailure);
         this.stallRetry =
                 new WriteStallRetry(
                         () -> property(WriteStallRetry.BACKGROUND_ERRORS),
@@ -126,7 +128,9 @@ public final class RocksStore implements AutoCloseable {
         return open(directory, options, cache, /* readOnly= */ false);
     }
 
-    /** Opens the database like {@link #open}, but without modifying any file. */
+    /**
+     * Opens the database like {@link #open}, but modifies no file, except to discard a torn write.
+     */
     public static RocksStore openReadOnly(
             DataDirectory directory, StorageOptions options, RowCache cache) {
         return open(directory, options, cache, /* readOnly= */ true);
@@ -160,6 +164,9 @@ public final class RocksStore implements AutoCloseable {
             for (int i = 0; i < present.size(); i++) {
                 database.handles.put(present.get(i), handles.get(i));
             }
+            if (!readOnly) {
+                database.wal.start();
+            }
             return database;
         } catch (RocksDBException e) {
             rocksOptions.close();
@@ -171,7 +178,7 @@ public final class RocksStore implements AutoCloseable {
         if (!RocksDirectory.hasDatabase(directory.path())) {
             return List.of(ColumnFamily.RAW);
         }
-        RocksDirectory.verifyWals(directory.path());
+        RocksDirectory.discardTornWrites(directory.path());
         return storedFamilies(directory.path());
     }
 
@@ -325,7 +332,7 @@ public final class RocksStore implements AutoCloseable {
      */
     public void write(WriteBatch batch) throws RocksDBException {
         buffered.drain();
-        stallRetry.retry(() -> rocks.write(syncedWrite, batch));
+        stallRetry.retry(() -> wal.write(syncedWrite, batch));
     }
 
     /** Writes a write set atomically and durably, like {@link #write(WriteBatch)}. */
@@ -340,7 +347,7 @@ public final class RocksStore implements AutoCloseable {
      * overwrite them later.
      */
     public void writeThenSync(WriteBatch batch) throws RocksDBException {
-        stallRetry.retry(() -> rocks.write(unsyncedWrite, batch));
+        stallRetry.retry(() -> wal.write(unsyncedWrite, batch));
         sync.await();
     }
 
@@ -450,13 +457,16 @@ public final class RocksStore implements AutoCloseable {
 
     /** Returns the value that would survive a crash now, for a key written without the WAL. */
     public byte @Nullable [] getFlushed(ColumnFamily family, byte[] key) {
-        return get(family, readFlushed, key);
+        byte[] flushed = get(family, readFlushed, key);
+        wal.markManifest();
+        return flushed;
     }
 
     /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
         buffered.drain();
         stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
+        wal.markManifest();
     }
 
     /**
@@ -603,6 +613,7 @@ public final class RocksStore implements AutoCloseable {
     @Override
     public void close() {
         buffered.close();
+        wal.close();
         handles.values().forEach(ColumnFamilyHandle::close);
         rocks.close();
         readLatest.close();

@@ -1,123 +1,175 @@
 package io.flaredb.storage.rocks;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.rocks.LogFileReader.Excerpt;
+import io.flaredb.storage.rocks.LogFileReader.Remainder;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
-import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Set;
-import java.util.zip.CRC32C;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Detects corruption in a WAL or MANIFEST file that RocksDB would mistake for the end of the file,
- * silently dropping acknowledged records. The check runs before RocksDB opens the directory. It
- * uses the checksum to test whether the record at which RocksDB would stop is in fact complete.
+ * Tells torn writes from damage in the WAL and MANIFEST files of a closed RocksDB instance.
  *
- * <ul>
- *   <li>RocksDB treats a record that extends past the end of the file as a torn write, which is
- *       correct after a power loss. A flipped byte in the length field looks the same. Fragments do
- *       not span blocks, so this can only occur in the last, partial block.
- *   <li>Types above 4 belong to recycled WAL files, which FlareDB never uses. RocksDB treats such a
- *       type in the first record as a leftover of an older WAL. In a later record it causes an
- *       infinite loop.
- * </ul>
+ * <p>The bytes of a defect do not show which it is. A power loss can leave any sectors of the
+ * unsynced writes unwritten, and a disk can zero any synced sector. What differs is whether the
+ * bytes were synced, which {@link WalWriter} records. The log ends at its first defect, and is
+ * corrupt if it then lacks a write that is known to be synced.
  *
- * <pre>
- * block:    32 KiB of fragments
- * fragment: [masked CRC32C of type and payload u32 LE][length u16 LE][type u8][payload]
- * </pre>
+ * <p>If the last writer kept no such record, anything may have been synced. Only a defect that
+ * looks like one unfinished last write is then accepted.
  */
-record WalVerifier(Path log) {
-    private static final int BLOCK_BYTES = 32 * 1024;
-    private static final int TYPE_OFFSET = 6;
-    private static final int HEADER_BYTES = 7;
-    private static final int CRC_MASK_DELTA = 0xa282ead8;
+final class WalVerifier {
+    /** A write batch starts with [first sequence number u64 LE][count u32 LE]. */
+    private static final int BATCH_HEADER_BYTES = 12;
 
-    /** The fragment types full, first, middle and last. */
-    private static final byte[] TYPES = {1, 2, 3, 4};
+    private final Path directory;
+    private final SyncMark mark;
+    private final List<TornTail> tails = new ArrayList<>();
 
-    /** The types on which RocksDB loops indefinitely (facebook/rocksdb issue 13333). */
-    private static final Set<Integer> RECYCLED_TYPES = Set.of(5, 6, 7, 8, 11, 131);
+    /** Whether the last writer recorded its syncs. */
+    private boolean tracked;
+
+    /** The position of the last write that is known to be synced. */
+    private long synced;
+
+    /** The last sequence number before the first defect. */
+    private long recovered;
+
+    private @Nullable TornTail firstDefect;
+    private boolean looksUnfinished = true;
+
+    /** The part of a file from {@code offset} on, which RocksDB must not read. */
+    record TornTail(Path file, long offset) {}
+
+    private WalVerifier(Path directory) throws IOException {
+        this.directory = directory;
+        this.mark = SyncMark.read(directory);
+        this.synced = mark.position();
+    }
 
     /**
-     * Verifies one file.
+     * Returns the tails to cut off, in the order of their writes. Modifies nothing.
      *
-     * @throws DataCorruptionException if it has corruption that RocksDB would not report
+     * @throws DataCorruptionException if synced data is damaged or missing
      */
-    static void check(Path log) throws IOException {
-        WalVerifier check = new WalVerifier(log);
-        ByteBuffer block = ByteBuffer.allocate(BLOCK_BYTES).order(ByteOrder.LITTLE_ENDIAN);
-        try (FileChannel file = FileChannel.open(log)) {
-            long size = file.size();
-            for (long at = 0; at < size; at += BLOCK_BYTES) {
-                block.clear();
-                while (block.hasRemaining() && file.read(block, at + block.position()) > 0) {}
-                check.checkBlock(block.flip(), at == 0, at + BLOCK_BYTES > size);
+    static List<TornTail> verify(Path directory) throws IOException {
+        WalVerifier verifier = new WalVerifier(directory);
+        verifier.verifyWals(verifier.verifyManifest());
+        return verifier.tails;
+    }
+
+    private ManifestSummary verifyManifest() throws IOException {
+        Path file = currentManifest();
+        if (file == null) {
+            return ManifestSummary.UNKNOWN;
+        }
+        tracked = RocksDirectory.fileNumber(file) == mark.manifestNumber();
+        try (LogFileReader reader = new LogFileReader(file)) {
+            ManifestSummary summary = ManifestSummary.read(reader);
+            Remainder rest = reader.remainder();
+            boolean isReadable = rest == Remainder.NONE || rest == Remainder.SHORT_RECORD;
+            TornTail tail = new TornTail(file, reader.intactBytes());
+            if (tracked
+                    ? tail.offset() < mark.manifestBytes()
+                    : !isReadable && rest != Remainder.ZEROS) {
+                throw damaged(tail);
             }
+            if (!isReadable) {
+                tails.add(tail);
+            }
+            return summary;
         }
     }
 
-    private void checkBlock(ByteBuffer block, boolean isFirst, boolean isLast) {
-        int at = 0;
-        while (at + HEADER_BYTES <= block.limit()) {
-            int length = Short.toUnsignedInt(block.getShort(at + Integer.BYTES));
-            int type = Byte.toUnsignedInt(block.get(at + TYPE_OFFSET));
-            if (length == 0 && type == 0) {
-                return; // padding
-            }
-            if (RECYCLED_TYPES.contains(type) && !(isFirst && at == 0)) {
-                throw corrupt("type"); // regardless of the checksum, because RocksDB would hang
-            }
-            int end = at + HEADER_BYTES + length;
-            if (end > block.limit()) {
-                if (isLast && isCompleteAtAnotherLength(block, at)) {
-                    throw corrupt("length");
+    private @Nullable Path currentManifest() throws IOException {
+        if (!RocksDirectory.hasCurrentFile(directory)) {
+            return null;
+        }
+        String name = Files.readString(directory.resolve(RocksDirectory.CURRENT), ISO_8859_1);
+        return DataDirectory.list(directory, ManifestSummary.PREFIX + "[0-9]*").stream()
+                .filter(file -> name.equals(file.getFileName() + "\n"))
+                .findAny()
+                .orElse(null);
+    }
+
+    private void verifyWals(ManifestSummary manifest) throws IOException {
+        recovered = manifest.flushedSequence();
+        List<Path> files =
+                DataDirectory.list(directory, "*.log").stream()
+                        .filter(file -> RocksDirectory.fileNumber(file) >= manifest.firstLiveWal())
+                        .sorted(Comparator.comparingLong(RocksDirectory::fileNumber))
+                        .toList();
+        for (Path file : files) {
+            try (LogFileReader reader = new LogFileReader(file)) {
+                if (firstDefect == null) {
+                    readRecords(file, reader);
+                } else if (reader.size() > 0) {
+                    looksUnfinished = false;
+                    tails.add(new TornTail(file, 0));
+                    reader.forEachFragment(0, this::readStamp);
                 }
+            }
+        }
+        if (firstDefect != null && (synced > recovered || !(tracked || looksUnfinished))) {
+            throw damaged(firstDefect);
+        }
+        if (synced > recovered) {
+            throw new DataCorruptionException(
+                    ("data directory %s is corrupt: its WAL ends at sequence number %d, but %d was"
+                                    + " synced")
+                            .formatted(directory, recovered, synced));
+        }
+    }
+
+    private void readRecords(Path file, LogFileReader reader) throws IOException {
+        for (Excerpt record = reader.next(); record != null; record = reader.next()) {
+            WalStamp stamp = readStamp(record.tail());
+            if (stamp != null && stamp.previous() > recovered) { // a whole record is missing
+                endAt(new TornTail(file, record.offset()), Remainder.OTHER, reader);
                 return;
             }
-            if (type == 0 || type > TYPES.length) {
-                if (isCompleteWithAnotherType(block, at, length)) {
-                    throw corrupt("type");
-                }
-                return;
+            ByteBuffer batch = record.head();
+            if (batch.limit() >= BATCH_HEADER_BYTES && batch.getInt(Long.BYTES) > 0) {
+                recovered = batch.getLong(0) + batch.getInt(Long.BYTES) - 1;
             }
-            at = end;
+        }
+        Remainder rest = reader.remainder();
+        if (rest != Remainder.NONE) {
+            endAt(new TornTail(file, reader.intactBytes()), rest, reader);
         }
     }
 
-    private DataCorruptionException corrupt(String field) {
-        return new DataCorruptionException(log + " is corrupt: a record has an invalid " + field);
-    }
-
-    private static boolean isCompleteAtAnotherLength(ByteBuffer block, int at) {
-        int expected = block.getInt(at);
-        CRC32C crc = new CRC32C();
-        for (int i = at + TYPE_OFFSET; i < block.limit(); i++) {
-            crc.update(block.get(i));
-            if (i > at + TYPE_OFFSET && masked((int) crc.getValue()) == expected) {
-                return true;
-            }
+    private void endAt(TornTail defect, Remainder rest, LogFileReader reader) throws IOException {
+        firstDefect = defect;
+        // RocksDB writes an empty batch while it opens, before the run is recorded.
+        boolean holdsNoWrite = reader.size() <= LogFileReader.HEADER_BYTES + BATCH_HEADER_BYTES;
+        looksUnfinished = rest != Remainder.OTHER || holdsNoWrite;
+        if (rest != Remainder.SHORT_RECORD) {
+            tails.add(defect);
         }
-        return false;
+        reader.forEachFragment(defect.offset(), this::readStamp);
     }
 
-    private static boolean isCompleteWithAnotherType(ByteBuffer block, int at, int length) {
-        for (byte type : TYPES) {
-            CRC32C crc = new CRC32C();
-            crc.update(type);
-            crc.update(block.slice(at + HEADER_BYTES, length));
-            if (masked((int) crc.getValue()) == block.getInt(at)) {
-                return true;
-            }
+    private @Nullable WalStamp readStamp(ByteBuffer payload) {
+        WalStamp stamp = WalStamp.find(payload, mark);
+        if (stamp != null) {
+            tracked = true;
+            synced = Math.max(synced, stamp.synced());
         }
-        return false;
+        return stamp;
     }
 
-    /**
-     * Applies the mask that RocksDB uses so that data with embedded checksums can be checksummed.
-     */
-    private static int masked(int crc) {
-        return Integer.rotateRight(crc, 15) + CRC_MASK_DELTA;
+    private static DataCorruptionException damaged(TornTail defect) {
+        return new DataCorruptionException(
+                "%s is corrupt: the record at offset %d is damaged or missing"
+                        .formatted(defect.file(), defect.offset()));
     }
 }

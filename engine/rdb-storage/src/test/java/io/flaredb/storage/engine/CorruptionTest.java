@@ -103,17 +103,34 @@ final class CorruptionTest {
     }
 
     @Test
-    void toleratesTornLastWalRecord() throws Exception {
+    void detectsZeroedSectorInWal() throws Exception {
         writeRecords(store, 100);
         Path wal = onlyFile(store, "*.log");
-        byte[] bytes = Files.readAllBytes(wal);
-        for (int missingBytes : new int[] {1, 50, 120}) {
+        for (int at = 0; at < Files.size(wal); at += 512) {
             copyStore();
-            Files.write(
-                    corrupted.resolve(wal.getFileName()),
-                    Arrays.copyOf(bytes, bytes.length - missingBytes));
+            byte[] bytes = Files.readAllBytes(wal);
+            Arrays.fill(bytes, at, Math.min(at + 512, bytes.length), (byte) 0);
+            Files.write(corrupted.resolve(wal.getFileName()), bytes);
+            assertOpenFails(wal, at);
+        }
+    }
+
+    @Test
+    void toleratesTornLastWalRecord() throws Exception {
+        Path live = dir.resolve("live");
+        try (StorageEngine engine = StorageEngine.open(live, EngineFixture.SMALL)) {
+            engine.put(key(0), value(0, 100));
+            DirectoryCopy.make(live, store);
+            engine.put(key(1), value(1, 2_000));
+        }
+        Path wal = onlyFile(store, "*.log");
+        byte[] bytes = Files.readAllBytes(live.resolve(wal.getFileName()));
+        byte[] shortened = Arrays.copyOf(bytes, 1_024);
+        for (byte[] torn : List.of(shortened, Arrays.copyOf(shortened, bytes.length))) {
+            copyStore();
+            Files.write(corrupted.resolve(wal.getFileName()), torn);
             try (StorageEngine engine = StorageEngine.open(corrupted, EngineFixture.SMALL)) {
-                assertThat(engine.scan(KeyRange.ALL, 100, 100_000).entries()).hasSize(RECORDS - 1);
+                assertThat(engine.scan(KeyRange.ALL, 100, 100_000).entries()).hasSize(1);
             }
         }
     }

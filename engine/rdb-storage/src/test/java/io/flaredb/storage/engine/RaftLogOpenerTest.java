@@ -106,6 +106,7 @@ class RaftLogOpenerTest {
         for (Path wal : DataDirectory.list(other, "*.log")) {
             Files.write(wal, new byte[0]);
         }
+        Files.delete(other.resolve("SYNCED"));
 
         for (int attempt = 0; attempt < 2; attempt++) {
             assertThatThrownBy(() -> StorageEngine.open(other, OPTIONS))

@@ -15,13 +15,13 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Random;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.FlushOptions;
 
 /** Tests what is specific to the RocksDB engine: file corruption, disk usage and options. */
 class RaftLogStoreTest {
@@ -117,20 +117,21 @@ class RaftLogStoreTest {
         }
     }
 
+    /** Without the count, a write would wait forever for the end of the resulting stall. */
     @Test
-    void discardsTornLastRecord() throws Exception {
-        Path killed = writeAndKill();
-        Path wal = largest(killed, "*.log");
-        byte[] bytes = Files.readAllBytes(wal);
-        Files.write(wal, Arrays.copyOf(bytes, bytes.length - 20));
+    void countsFailedFlushes() throws Exception {
+        try (DataDirectory directory = DataDirectory.lock(temp);
+                RaftLogStore store = create(directory);
+                FlushOptions background = new FlushOptions().setWaitForFlush(false)) {
+            append(store.log(REGION), 100);
+            for (int number = 0; number < 100; number++) { // no SST file can be created
+                Files.createDirectory(store.path().resolve("%06d.sst".formatted(number)));
+            }
 
-        withLog(
-                killed,
-                log -> {
-                    assertThat(log.hardState()).isEqualTo(VOTE);
-                    assertThat(log.lastIndex()).isEqualTo(ENTRIES - 1);
-                    assertThat(log.read(ENTRIES)).isNull();
-                });
+            store.read(rocks -> rocks).flush(background, store.entries());
+
+            await().atMost(DEADLINE).until(() -> store.backgroundErrors() > 0);
+        }
     }
 
     @Test

@@ -62,7 +62,7 @@ public final class WalTarget implements FuzzTarget {
 
     private void verify(byte[] content) throws IOException {
         Files.write(directory.resolve("000001.log"), content);
-        RocksDirectory.verifyWals(directory);
+        RocksDirectory.discardTornWrites(directory);
     }
 
     /** Frames as many fields as fit in one block. */
@@ -70,6 +70,9 @@ public final class WalTarget implements FuzzTarget {
         ByteBuffer block = ByteBuffer.allocate(BLOCK_BYTES).order(ByteOrder.LITTLE_ENDIAN);
         for (byte[] payload : FuzzFields.split(input, 0)) {
             if (HEADER_BYTES + payload.length <= block.remaining()) {
+                for (int i = 0; i < payload.length; i++) {
+                    payload[i] ^= -1; // a seed's records inside a torn one would indicate damage
+                }
                 CRC32C crc = new CRC32C();
                 crc.update(FULL_RECORD);
                 crc.update(payload);
