@@ -20,7 +20,9 @@
  *
  * Start times are CLOCK_MONOTONIC nanoseconds, so they are comparable across processes. They are
  * read under one lock, which a pwrite holds until it completes. A sync therefore covers exactly the
- * overwrites that started before it, and it deletes their saved bytes.
+ * overwrites that started before it, and it deletes their saved bytes. Of repeated overwrites of
+ * one range between two syncs only the first is saved, or a file that is rarely synced would
+ * accumulate them.
  *
  * Limitations: only pwrite is intercepted (in Java, FileChannel.write with a position); write,
  * vectored writes and memory-mapped writes are not. A file that is truncated and then extended
@@ -136,6 +138,36 @@ static void save_old_bytes(int fd, const struct file_state *before, off_t offset
     close(copy);
 }
 
+/* The last saved overwrite of recently written files. Guarded by the lock. */
+#define RECENT_FILES 8
+static struct {
+    char identity[64]; /* empty once a sync of the file has started */
+    off_t offset;
+    size_t count;
+} recent[RECENT_FILES];
+static unsigned next_recent;
+
+static int find_recent(const struct file_state *file) {
+    for (int i = 0; i < RECENT_FILES; i++) {
+        if (strcmp(recent[i].identity, file->identity) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static void save_unless_repeated(int fd, const struct file_state *before, off_t offset, size_t count) {
+    int i = find_recent(before);
+    if (i >= 0 && recent[i].offset == offset && recent[i].count == count) {
+        return;
+    }
+    save_old_bytes(fd, before, offset, count);
+    i = i >= 0 ? i : (int) (next_recent++ % RECENT_FILES);
+    strcpy(recent[i].identity, before->identity);
+    recent[i].offset = offset;
+    recent[i].count = count;
+}
+
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t offset) {
     if (log_fd < 0) {
         return real_pwrite(fd, bytes, count, offset);
@@ -144,7 +176,7 @@ ssize_t pwrite(int fd, const void *bytes, size_t count, off_t offset) {
     struct file_state before;
     if (count > 0 && read_file_state(fd, &before) && offset >= 0 && (unsigned long long) offset < before.size) {
         unsigned long long old = before.size - (unsigned long long) offset;
-        save_old_bytes(fd, &before, offset, old < count ? (size_t) old : count);
+        save_unless_repeated(fd, &before, offset, old < count ? (size_t) old : count);
     }
     ssize_t result = real_pwrite(fd, bytes, count, offset);
     pthread_mutex_unlock(&order_lock);
@@ -177,6 +209,10 @@ static int sync_and_record(int fd, int (*sync_call)(int)) {
     struct file_state before;
     pthread_mutex_lock(&order_lock);
     int known = log_fd >= 0 && read_file_state(fd, &before);
+    int saved = known ? find_recent(&before) : -1;
+    if (saved >= 0) {
+        recent[saved].identity[0] = '\0';
+    }
     pthread_mutex_unlock(&order_lock);
     inject_faults();
     int result = sync_call(fd);

@@ -52,6 +52,8 @@ class CrashLoopIT {
         POWER_LOSS,
         /** Both processes lose part of their unsynced data. */
         TORN_POWER_LOSS,
+        /** The unsynced sectors of both processes are kept, zeroed or reordered. */
+        SCATTERED_POWER_LOSS,
         /** Both processes lose all unsynced data, then lose power again during recovery. */
         DOUBLE_POWER_LOSS
     }
@@ -59,7 +61,11 @@ class CrashLoopIT {
     private static final List<Fault> KILL_FAULTS =
             List.of(Fault.KILL_BOTH, Fault.KILL_STORE, Fault.KILL_PD);
     private static final List<Fault> POWER_FAULTS =
-            List.of(Fault.POWER_LOSS, Fault.DOUBLE_POWER_LOSS, Fault.TORN_POWER_LOSS);
+            List.of(
+                    Fault.SCATTERED_POWER_LOSS,
+                    Fault.DOUBLE_POWER_LOSS,
+                    Fault.TORN_POWER_LOSS,
+                    Fault.POWER_LOSS);
 
     /** The approximate number of syncs that each process performs during a restart. */
     private static final int SYNCS_PER_RESTART = 10;
@@ -154,13 +160,17 @@ class CrashLoopIT {
                 killBoth(cluster);
                 yield " " + losePower(PowerLoss.TORN, cluster, watch);
             }
+            case SCATTERED_POWER_LOSS -> {
+                killBoth(cluster);
+                yield " " + losePower(PowerLoss.SCATTERED, cluster, watch);
+            }
             case DOUBLE_POWER_LOSS -> {
                 killBoth(cluster);
                 String first = losePower(PowerLoss.CLEAN, cluster, watch);
                 int sync = 1 + random.nextInt(SYNCS_PER_RESTART);
                 cluster.startAndKill(watch.environmentKillingAt(sync));
                 yield " %s, then at sync %d of the restart %s"
-                        .formatted(first, sync, losePower(PowerLoss.CLEAN, cluster, watch));
+                        .formatted(first, sync, losePower(PowerLoss.SCATTERED, cluster, watch));
             }
         };
     }

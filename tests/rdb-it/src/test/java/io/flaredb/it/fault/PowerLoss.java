@@ -2,6 +2,7 @@ package io.flaredb.it.fault;
 
 import io.flaredb.it.fault.SyncWatch.Durable;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -26,7 +27,14 @@ public enum PowerLoss {
      * Some unsynced bytes survive: a random prefix of the bytes appended to each file, and none,
      * some or all sectors of each overwrite.
      */
-    TORN;
+    TORN,
+    /**
+     * Files have their new size, but each unsynced appended sector holds its data, zeros, or the
+     * data of another such sector. Overwrites are torn.
+     */
+    SCATTERED;
+
+    private static final int SECTOR_BYTES = 512;
 
     /** The number of affected files and discarded bytes. */
     public record LostData(int files, long bytes) {
@@ -69,23 +77,46 @@ public enum PowerLoss {
     private long simulate(
             Path file, Durable durable, List<Overwrite> newestFirst, RandomGenerator random)
             throws IOException {
-        try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
-            return truncateAppends(channel, durable.bytes(), random)
+        try (FileChannel channel =
+                FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
+            return discardAppends(channel, durable.bytes(), random)
                     + undo(channel, newestFirst, durable.untilNanos(), random);
         }
     }
 
-    /** Truncates unsynced appends and returns the number of discarded bytes. */
-    private long truncateAppends(FileChannel channel, long durable, RandomGenerator random)
+    /** Returns the number of discarded bytes. */
+    private long discardAppends(FileChannel channel, long durable, RandomGenerator random)
             throws IOException {
         long unsynced = Math.max(0, channel.size() - durable);
-        long kept =
-                switch (this) {
-                    case CLEAN -> 0;
-                    case TORN -> random.nextLong(unsynced + 1);
-                };
-        channel.truncate(durable + kept);
-        return unsynced - kept;
+        return switch (this) {
+            case CLEAN -> shorten(channel, unsynced);
+            case TORN -> shorten(channel, random.nextLong(unsynced + 1));
+            case SCATTERED -> scatter(channel, durable, random);
+        };
+    }
+
+    private static long shorten(FileChannel channel, long bytes) throws IOException {
+        channel.truncate(channel.size() - bytes);
+        return bytes;
+    }
+
+    private static long scatter(FileChannel channel, long durable, RandomGenerator random)
+            throws IOException {
+        long size = channel.size();
+        double lossProbability = random.nextDouble();
+        long lost = 0;
+        for (long at = durable, end; at < size; at = end) {
+            end = Math.min(size, (at / SECTOR_BYTES + 1) * SECTOR_BYTES);
+            if (random.nextDouble() < lossProbability) {
+                ByteBuffer sector = ByteBuffer.allocate((int) (end - at));
+                if (random.nextInt(4) == 0) {
+                    long other = random.nextLong(durable, size) / SECTOR_BYTES * SECTOR_BYTES;
+                    channel.read(sector, Math.max(durable, other));
+                }
+                lost += channel.write(sector.clear(), at);
+            }
+        }
+        return lost;
     }
 
     /** Reverts unsynced overwrites and returns the number of restored bytes. */
@@ -102,7 +133,7 @@ public enum PowerLoss {
                 double persistProbability =
                         switch (this) {
                             case CLEAN -> 0;
-                            case TORN -> random.nextInt(3) / 2.0; // 0, 0.5 or 1
+                            case TORN, SCATTERED -> random.nextInt(3) / 2.0; // 0, 0.5 or 1
                         };
                 undone += overwrite.undo(channel, persistProbability, persistedSectors, random);
             }

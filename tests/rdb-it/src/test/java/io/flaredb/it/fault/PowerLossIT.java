@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,8 +31,9 @@ class PowerLossIT {
 
     @TempDir Path directory;
 
+    /** RocksDB alone can refuse scattered sectors. */
     @ParameterizedTest
-    @EnumSource
+    @EnumSource(names = {"CLEAN", "TORN"})
     void keepsSyncedWrites(PowerLoss loss) throws Exception {
         int completed = putUntilKilled(true);
 
@@ -99,6 +101,21 @@ class PowerLossIT {
                 .hasSize(sectors)
                 .containsOnly("o".repeat(sector), "n".repeat(sector));
         assertThat(contentAfter(PowerLoss.CLEAN)).isEqualTo(torn);
+    }
+
+    @Test
+    void zeroesAndReordersOnlyUnsyncedSectors() throws IOException {
+        List<String> sectors =
+                IntStream.range(0, 128).mapToObj(i -> "%04d".formatted(i).repeat(128)).toList();
+        write("0:" + sectors.getFirst(), SYNC, "0:" + String.join("", sectors));
+
+        List<String> after = List.of(contentAfter(PowerLoss.SCATTERED).split("(?<=\\G.{512})"));
+
+        String zeros = "\0".repeat(512);
+        assertThat(after).hasSameSizeAs(sectors).startsWith(sectors.getFirst()).contains(zeros);
+        assertThat(IntStream.range(1, 128).filter(i -> !after.get(i).equals(zeros)))
+                .anyMatch(i -> after.get(i).equals(sectors.get(i)))
+                .anyMatch(i -> !after.get(i).equals(sectors.get(i)));
     }
 
     @Test

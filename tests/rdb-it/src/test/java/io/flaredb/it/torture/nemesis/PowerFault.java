@@ -15,7 +15,7 @@ final class PowerFault implements Fault {
     public Injection inject(TortureCluster cluster, RandomGenerator random) throws Exception {
         victims = Victims.pick(cluster, random);
         victims.forEach(victim -> victim.node().kill());
-        PowerLoss loss = random.nextBoolean() ? PowerLoss.CLEAN : PowerLoss.TORN;
+        PowerLoss loss = PowerLoss.values()[random.nextInt(PowerLoss.values().length)];
         LostData damage = new LostData(0, 0);
         for (Machine victim : victims) {
             damage = damage.plus(victim.losePower(loss, random));
