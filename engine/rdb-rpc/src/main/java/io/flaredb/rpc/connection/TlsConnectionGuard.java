@@ -126,13 +126,10 @@ public final class TlsConnectionGuard {
             System.setProperty("jdk.tls.rejectClientInitiatedRenegotiation", "true");
         }
         return new DelegatingSslContext(context) {
-            /**
-             * Each port has a timeout that covers the handshake. Netty's counts the server's
-             * delays.
-             */
             @Override
             protected void initHandler(SslHandler handler) {
                 super.initHandler(handler);
+                // Each port has a timeout that covers this. Netty's counts the server's delays.
                 handler.setHandshakeTimeoutMillis(0);
             }
 

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class GrpcRuntime {
     /** The first version with the event loops of Netty 4.2. */
-    private static final int MIN_MINOR_VERSION = 82;
+    private static final int MIN_MINOR_VERSION = 83;
 
     private GrpcRuntime() {}
 
