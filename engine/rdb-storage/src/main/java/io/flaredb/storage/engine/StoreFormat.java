@@ -7,6 +7,7 @@ import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RocksDirectory;
+import io.flaredb.storage.rocks.RocksOptionsFactory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -86,8 +87,9 @@ public final class StoreFormat {
     private static byte @Nullable [] readOffline(Path directory) {
         RocksDirectory.discardTornWrites(directory); // RocksDB can loop forever on a corrupt WAL
         byte[] name = ColumnFamily.RAFT_STATE.nameBytes();
-        try (Options options = new Options().setMaxOpenFiles(MAX_OPEN_FILES);
-                DBOptions database = new DBOptions(options);
+        // Without WAL tracking, a read-only open crashes if the MANIFEST tracks a WAL file.
+        try (Options options = new Options();
+                DBOptions database = RocksOptionsFactory.commonOptions(MAX_OPEN_FILES);
                 ColumnFamilyOptions family = new ColumnFamilyOptions(options)) {
             if (RocksDB.listColumnFamilies(options, directory.toString()).stream()
                     .noneMatch(each -> Arrays.equals(each, name))) {

@@ -49,7 +49,7 @@ record SyncMark(long run, long position, long manifestNumber, long manifestBytes
 
     private static int checksum(ByteBuffer bytes) {
         CRC32C crc = new CRC32C();
-        crc.update(bytes.array(), 0, FIELD_BYTES);
+        crc.update(bytes.slice(0, FIELD_BYTES));
         return (int) crc.getValue();
     }
 }
