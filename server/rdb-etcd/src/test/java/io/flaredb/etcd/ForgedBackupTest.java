@@ -8,7 +8,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CorruptionException;
@@ -94,7 +93,6 @@ class ForgedBackupTest {
     }
 
     static Stream<Arguments> forgeries() {
-        var unknownField = UnknownFieldSet.newBuilder().mergeVarintField(99, 1).build();
         return Stream.of(
                 forgery(DATA, "not in key order", b -> Collections.swap(b.entries, 0, 1)),
                 forgery(DATA, "not in key order", b -> b.entries.get(1).setKey(b.raw().getKey())),
@@ -111,7 +109,6 @@ class ForgedBackupTest {
                         DATA,
                         "value is 4194305 bytes",
                         b -> b.raw().setValue(zeros((4 << 20) + 1))),
-                forgery(DATA, "unknown field", b -> b.raw().setUnknownFields(unknownField)),
                 forgery(
                         DATA,
                         "belongs to no key space",

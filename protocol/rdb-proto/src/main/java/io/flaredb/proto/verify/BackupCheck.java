@@ -3,6 +3,7 @@ package io.flaredb.proto.verify;
 import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 
@@ -20,9 +21,28 @@ public interface BackupCheck {
         return Optional.empty();
     }
 
+    /**
+     * Starts to convert a namespace that may be in the layout of an earlier release. Returns empty
+     * if its type belongs to another module.
+     *
+     * @param format the format of the chain's newest manifest
+     */
+    default Optional<NamespaceConverter> convert(BackupNamespace namespace, int format) {
+        return Optional.empty();
+    }
+
+    /** Leaves invalid entries unchanged, because a {@link NamespaceCheck} follows. */
+    interface NamespaceConverter {
+        /** Receives all entries in key order, before the first {@link #convert}. */
+        void examine(BackupEntry entry);
+
+        /** Returns the entries that replace one. */
+        List<BackupEntry> convert(BackupEntry entry);
+    }
+
     /** Checks the entries of one namespace with bounded memory. Not thread-safe. */
     interface NamespaceCheck {
-        /** Checks the next entry in key order. */
+        /** Checks the next entry in key order, or one that a conversion has added. */
         void add(BackupEntry entry);
 
         /**

@@ -110,6 +110,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                     SpaceAlarms.checkInactive(update.state);
                 }
                 CommandResult.Opaque result = execute(request, update);
+                Format16Commands.afterCommand(request, update.state);
                 update.saveState();
                 return result;
             } catch (EtcdException e) {

@@ -1,5 +1,7 @@
 package io.flaredb.etcd.apply;
 
+import static com.google.common.base.Preconditions.checkArgument;
+
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -37,7 +39,10 @@ record ImportExecutor(KeySpaceUpdate update) {
                 new PolicyExecutor(update).store(step.getFinish());
                 state.setImportId(0);
             }
-            case STEP_NOT_SET -> throw new IllegalArgumentException("the import has no step");
+            case STEP_NOT_SET -> {
+                checkArgument(Format16Commands.finishesImport(step), "the import has no step");
+                state.setImportId(0);
+            }
         }
         return state.build();
     }

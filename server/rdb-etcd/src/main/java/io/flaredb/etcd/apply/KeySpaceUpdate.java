@@ -80,6 +80,7 @@ final class KeySpaceUpdate {
     @Nullable KeySpaceResponse write(KeySpaceRequest request, LongConsumer responseReads) {
         SteppedWrite steps = new SteppedWrite(this);
         steps.checkMayStart(request.getIsExpensive());
+        Format16Commands.checkPause(request, this);
         LongConsumer costBytes =
                 request.getIsExpensive()
                         ? allowance.forExpensiveWrite()

@@ -112,6 +112,7 @@ final class SteppedWrite {
     private void finish() {
         update.writer.deletePendingWrite();
         new HistorySweeper(update).restartDelayFor(state.getWriteRevision());
+        Format16Commands.afterPendingWrite(update);
         state.clearWriteStartMs()
                 .clearWriteRevision()
                 .clearWriteStartKey()

@@ -160,6 +160,7 @@ public record BackupRecords(KeySpaceLayout layout) {
                 state.toBuilder()
                         .setCompactRevision(revision)
                         .setSweepDeadlineMs(1)
+                        .clearWritePauseEndMs()
                         .setWriteStartMs(isPending ? 1 : 0));
     }
 

@@ -43,6 +43,21 @@ public final class EtcdBackupCheck implements BackupCheck {
         return Optional.of(new KeySpaceCheck(layout, highest));
     }
 
+    @Override
+    public Optional<NamespaceConverter> convert(BackupNamespace namespace, int format) {
+        if (!namespace.getType().equals(KeySpaceLayout.TYPE)) {
+            return Optional.empty();
+        }
+        var layout = new KeySpaceLayout(Namespace.of(namespace.getType(), namespace.getName()));
+        return Optional.of(new EtcdBackupConverter(layout, format));
+    }
+
+    /** Returns a hash function with a random key. */
+    static HashFunction newHash() {
+        ByteBuffer key = Passwords.newKey().asReadOnlyByteBuffer();
+        return Hashing.sipHash24(key.getLong(), key.getLong());
+    }
+
     /**
      * A record adds the hashes of the records that it implies to a sum, and those records subtract
      * theirs. The key of the hash is random, so a forger cannot make the differences cancel out.
@@ -53,7 +68,7 @@ public final class EtcdBackupCheck implements BackupCheck {
 
         private final KeySpaceLayout layout;
         private final long highestVersion;
-        private final HashFunction hash;
+        private final HashFunction hash = newHash();
         private final Queue<Long> missingLeases = new ArrayDeque<>(); // in key order
         private final ImmutableLongArray.Builder endedLeases = ImmutableLongArray.builder();
         private long heads;
@@ -70,8 +85,6 @@ public final class EtcdBackupCheck implements BackupCheck {
         KeySpaceCheck(KeySpaceLayout layout, long highestVersion) {
             this.layout = layout;
             this.highestVersion = highestVersion;
-            ByteBuffer key = Passwords.newKey().asReadOnlyByteBuffer();
-            this.hash = Hashing.sipHash24(key.getLong(), key.getLong());
         }
 
         @Override
@@ -91,7 +104,15 @@ public final class EtcdBackupCheck implements BackupCheck {
                                         * BackupRecords.parse(Int64Value.parser(), value)
                                                 .getValue();
                 case PENDING_WRITE -> write = BackupRecords.parse(PendingWrite.parser(), value);
-                case STATE -> state = BackupRecords.parse(KeySpaceState.parser(), value);
+                case STATE -> {
+                    state = BackupRecords.parse(KeySpaceState.parser(), value);
+                    // Not every release removes it, so replicas could store different records.
+                    require(
+                            MvccReader.parseState(entry.getValue().toByteArray())
+                                            .getWritePauseEndMs()
+                                    == 0,
+                            "a pause of writes");
+                }
                 case POLICY ->
                         isAuthEnabled =
                                 BackupRecords.parse(AuthPolicy.parser(), value).getEnabled();

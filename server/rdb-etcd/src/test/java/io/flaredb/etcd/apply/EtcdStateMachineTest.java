@@ -36,6 +36,7 @@ import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Compare;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.DueWork;
+import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -127,6 +128,9 @@ class EtcdStateMachineTest {
 
     /** Whether the test stores records that no request can store. Its backups are then invalid. */
     private boolean hasInvalidRecords;
+
+    /** Whether the commands are encoded as in a log of store format 16. */
+    private boolean isFormat16;
 
     @BeforeEach
     void open(@TempDir Path directory) {
@@ -1034,6 +1038,44 @@ class EtcdStateMachineTest {
         assertThat(state().getCompactRevision()).isEqualTo(restored);
     }
 
+    @Test
+    void expensiveWriteThatAPauseOfFormat16RejectedStillHasNoEffect() {
+        isFormat16 = true;
+        putKeys(0, "a", "b", "c", "d", "w", "x", "y", "z");
+        apply(request().setDeleteRange(delete("a", "e")));
+
+        assertThatThrownBy(() -> startWrite(delete("w", "\0")))
+                .isInstanceOf(BlockedException.class);
+        timeMillis += 300;
+        apply(request().setDeleteRange(delete("w", "\0")));
+        assertThat(read(state().getRevision())).isEmpty();
+    }
+
+    @Test
+    void laterWriteEndsThePausesOfFormat16() {
+        isFormat16 = true;
+        putKeys(0, "a", "b", "c", "d", "w", "x", "y", "z");
+        apply(request().setDeleteRange(delete("a", "e")));
+        isFormat16 = false;
+
+        apply(request().setDeleteRange(delete("w", "\0")));
+
+        assertThat(read(state().getRevision())).isEmpty();
+        assertThat(state().getWritePauseEndMs()).isZero();
+    }
+
+    @Test
+    void importThatFormat16FinishedServesWrites() throws IOException {
+        var step = ImportStep.newBuilder().setId(1).setRevision(5);
+        apply(request().setImportStep(step.clone().setBegin(true)));
+        byte[] booleanFinish = {ImportStep.FINISH_FIELD_NUMBER << 3, 1};
+        apply(request().setImportStep(step.mergeFrom(booleanFinish)));
+
+        putKeys(0, "a");
+
+        assertThat(read(6)).containsExactly("a=");
+    }
+
     private long revisionAfterRestoreAt(String time) {
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             batch.raiseVersionBase(Instant.parse(time).toEpochMilli() << 18);
@@ -1129,8 +1171,24 @@ class EtcdStateMachineTest {
                 .scan(
                         LAYOUT.namespace().range(),
                         (key, value) -> records.add(new RawEntry(key, Bytes.wrap(value))));
+        List<BackupEntry> withHistory =
+                records.stream().map(EtcdStateMachineTest::entryOf).toList();
         records.removeIf(each -> !new BackupRecords(LAYOUT).isBackedUp(each, snapshot));
         if (!records.isEmpty() && !hasInvalidRecords) {
+            var namespace =
+                    BackupNamespace.newBuilder()
+                            .setType(KeySpaceLayout.TYPE)
+                            .setName("test")
+                            .build();
+            // Earlier releases backed up every record.
+            var converter = new EtcdBackupCheck().convert(namespace, 2).orElseThrow();
+            withHistory.forEach(converter::examine);
+            List<BackupEntry> converted =
+                    withHistory.stream().flatMap(each -> converter.convert(each).stream()).toList();
+            if (!isFormat16) {
+                assertThat(converted)
+                        .isEqualTo(records.stream().map(EtcdStateMachineTest::entryOf).toList());
+            }
             var check =
                     new EtcdBackupCheck()
                             .start(
@@ -1138,20 +1196,19 @@ class EtcdStateMachineTest {
                                             .setHighestVersion(
                                                     engine.applyState(REGION).versionBase())
                                             .build(),
-                                    BackupNamespace.newBuilder()
-                                            .setType(KeySpaceLayout.TYPE)
-                                            .setName("test")
-                                            .build())
+                                    namespace)
                             .orElseThrow();
-            records.forEach(each ->
-                    check.add(
-                            BackupEntry.newBuilder()
-                                    .setKey(ByteStrings.toProto(each.key()))
-                                    .setValue(ByteStrings.toProto(each.value()))
-                                    .build()));
+            converted.forEach(check::add);
             check.finish();
         }
         return records;
+    }
+
+    private static BackupEntry entryOf(RawEntry record) {
+        return BackupEntry.newBuilder()
+                .setKey(ByteStrings.toProto(record.key()))
+                .setValue(ByteStrings.toProto(record.value()))
+                .build();
     }
 
     /** Replaces the key space with its backup. */
@@ -1173,7 +1230,10 @@ class EtcdStateMachineTest {
         }
     }
 
-    private static Command.Extension commandOf(KeySpaceRequest.Builder request) {
+    private Command.Extension commandOf(KeySpaceRequest.Builder request) {
+        if (!isFormat16 && (request.getIsExpensive() || request.hasLeaseRevoke())) {
+            request.getAuthorizationBuilder().getPolicyBuilder().setVersionBase(Long.MAX_VALUE);
+        }
         return new Command.Extension(
                 LAYOUT.namespace(),
                 Command.Extension.Kind.WRITE,

@@ -12,16 +12,19 @@ import java.util.List;
  * A backup and all of its bases.
  *
  * @param backups the full backup first
+ * @param converter must be applied to the entries that are restored
  */
-public record BackupChain(List<StoredBackup> backups) {
+public record BackupChain(List<StoredBackup> backups, ChainConverter converter) {
     /** A reader holds one open file and one entry per backup. */
     static final int MAX_LENGTH = 100;
 
+    BackupChain(List<StoredBackup> backups) {
+        this(backups, ChainConverter.NONE);
+    }
+
     /** Opens a chain, and applies all checks of {@link ChainVerifier}. */
     public static BackupChain verify(BackupStorage storage, BackupProgress progress) {
-        BackupChain chain = open(storage);
-        new ChainVerifier(chain).run(progress);
-        return chain;
+        return ChainVerifier.verify(open(storage), progress);
     }
 
     /** Finds the bases of a backup. It reads no data file. */

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.backups;
 
 import io.flaredb.client.CorruptionException;
+import io.flaredb.client.RequestRejectedException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.FileSystemException;
@@ -12,6 +13,12 @@ final class BackupErrors {
 
     static CorruptionException corrupt(String file, String reason) {
         return new CorruptionException("backup file %s is corrupt: %s".formatted(file, reason));
+    }
+
+    static RequestRejectedException newer(String file, String reason) {
+        return new RequestRejectedException(
+                "backup file %s is from a newer release of FlareDB: %s; use that release or a later one"
+                        .formatted(file, reason));
     }
 
     static RuntimeException cannotRead(String file, IOException cause) {

@@ -107,7 +107,10 @@ final class BackupWriter implements AutoCloseable {
     StoredBackup commit(BackupManifest.Builder description) throws IOException {
         finishFile();
         StoredBackup backup =
-                new StoredBackup(storage, description.setId(id).addAllFiles(files).build());
+                new StoredBackup(
+                        storage,
+                        ManifestCodec.FORMAT,
+                        description.setId(id).addAllFiles(files).build());
         backup.checkSizes(); // a cleanup job may have deleted files of the incomplete backup
         backup.checkClaim();
         try {

@@ -78,7 +78,7 @@ final class ChainReader extends AbstractIterator<BackupEntry> implements AutoClo
         if (head.kind() == BackupRecord.Kind.PUT) {
             return head.entry();
         }
-        if (older == null || head.kind() == BackupRecord.Kind.UNRECOGNIZED) {
+        if (older == null) {
             throw corrupt("a record does not match the base");
         }
         return head.kind() == BackupRecord.Kind.DELETE

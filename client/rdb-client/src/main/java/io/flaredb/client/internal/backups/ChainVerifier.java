@@ -27,19 +27,41 @@ final class ChainVerifier {
     private final BackupChain chain;
     private final BackupManifest manifest;
     private final BackupManifest.Builder found = BackupManifest.newBuilder();
-    private final List<BackupCheck> checks =
-            ServiceLoader.load(BackupCheck.class, BackupCheck.class.getClassLoader()).stream()
-                    .map(ServiceLoader.Provider::get)
-                    .toList();
+    private final List<BackupCheck> checks;
     private final List<Consumer<BackupEntry>> secondPass = new ArrayList<>();
     private BackupCheck.@Nullable NamespaceCheck namespaceCheck;
+    private boolean isNamespaceInvalid;
 
-    ChainVerifier(BackupChain chain) {
+    private ChainVerifier(BackupChain chain, List<BackupCheck> checks) {
         this.chain = chain;
+        this.checks = checks;
         this.manifest = chain.newest().manifest();
     }
 
-    void run(BackupProgress progress) {
+    /**
+     * Returns the chain with the converter that its entries need. Releases with the same backup
+     * format differ in the entries of namespaces, so only a failed check reveals an earlier layout.
+     */
+    static BackupChain verify(BackupChain chain, BackupProgress progress) {
+        List<BackupCheck> checks =
+                ServiceLoader.load(BackupCheck.class, BackupCheck.class.getClassLoader()).stream()
+                        .map(ServiceLoader.Provider::get)
+                        .toList();
+        ChainVerifier unconverted = new ChainVerifier(chain, checks);
+        try {
+            unconverted.run(progress);
+            return chain;
+        } catch (CorruptionException e) {
+            if (!unconverted.isNamespaceInvalid) {
+                throw e;
+            }
+        }
+        var converted = new BackupChain(chain.backups(), ChainConverter.of(chain, checks));
+        new ChainVerifier(converted, checks).run(progress);
+        return converted;
+    }
+
+    private void run(BackupProgress progress) {
         checkManifest();
         try (ChainReader entries = new ChainReader(chain)) {
             while (entries.hasNext()) {
@@ -67,7 +89,7 @@ final class ChainVerifier {
             while (entries.hasNext()) {
                 BackupEntry entry = entries.next();
                 if (entry.getExtension()) {
-                    secondPass.forEach(check -> check.accept(entry));
+                    secondPass.forEach(chain.converter().convert(entry)::forEach);
                 }
             }
         } catch (IllegalArgumentException e) {
@@ -116,17 +138,15 @@ final class ChainVerifier {
                 startNamespace(namespaces, entries);
             }
             if (namespaceCheck != null) {
-                namespaceCheck.add(entry);
+                chain.converter().convert(entry).forEach(namespaceCheck::add);
             }
         } catch (IllegalArgumentException e) {
+            isNamespaceInvalid = entry.getExtension();
             throw entries.corrupt(String.valueOf(e.getMessage()));
         }
     }
 
     private void checkEntry(BackupEntry entry) {
-        if (entry.getUnknownFields().getSerializedSize() > 0) {
-            throw new IllegalArgumentException("an entry has an unknown field");
-        }
         if (entry.getExtension()) {
             checkRange("the version of an extension's entry", entry.getVersion(), 0, 0);
         } else {
@@ -157,7 +177,7 @@ final class ChainVerifier {
         if (namespaceCheck == null) { // unchecked entries could stop every store that loads them
             entries.checkChecksums();
             throw new RequestRejectedException(
-                    "backup %s has the %s, which this program cannot verify; use the flaredb command"
+                    "backup %s has the %s, which this program cannot verify; use the flaredb command of the release that wrote it, or of a newer release"
                             .formatted(chain.newest().storage().location(), name));
         }
     }
@@ -174,6 +194,7 @@ final class ChainVerifier {
     }
 
     private CorruptionException corruptNamespace(IllegalArgumentException e) {
+        isNamespaceInvalid = true;
         return new CorruptionException(
                 "backup %s is corrupt: %s"
                         .formatted(chain.newest().storage().location(), e.getMessage()),

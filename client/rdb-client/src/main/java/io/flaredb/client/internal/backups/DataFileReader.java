@@ -57,6 +57,11 @@ final class DataFileReader implements AutoCloseable {
             BackupRecord record =
                     records.readMessage(
                             BackupRecord.parser(), ExtensionRegistryLite.getEmptyRegistry());
+            if (isUnknown(record)) {
+                checkChecksum();
+                throw BackupErrors.newer(
+                        backup.dataFile(index), "a record has an unknown field or kind");
+            }
             if (previous != null && ChainReader.ORDER.compare(previous, record.getEntry()) >= 0) {
                 throw corrupt("its records are not in key order");
             }
@@ -69,6 +74,12 @@ final class DataFileReader implements AutoCloseable {
         } catch (IOException e) {
             throw BackupErrors.cannotRead(backup.dataFile(index), e);
         }
+    }
+
+    private static boolean isUnknown(BackupRecord record) {
+        return record.getKind() == BackupRecord.Kind.UNRECOGNIZED
+                || record.getUnknownFields().getSerializedSize() > 0
+                || record.getEntry().getUnknownFields().getSerializedSize() > 0;
     }
 
     private void finishFile() throws IOException {
@@ -100,10 +111,13 @@ final class DataFileReader implements AutoCloseable {
         close();
         crc.reset();
         file = new CheckedInputStream(backup.readDataFile(++index), crc);
-        decompressed = new GZIPInputStream(file, BUFFER_BYTES);
+        decompressed = backup.isCompressed() ? new GZIPInputStream(file, BUFFER_BYTES) : file;
         records =
                 CodedInputStream.newInstance(
-                        ByteStreams.limit(decompressed, MAX_FILE_BYTES), BUFFER_BYTES);
+                        backup.isCompressed()
+                                ? ByteStreams.limit(decompressed, MAX_FILE_BYTES)
+                                : file,
+                        BUFFER_BYTES);
         records.setSizeLimit(MAX_RECORD_BYTES);
     }
 

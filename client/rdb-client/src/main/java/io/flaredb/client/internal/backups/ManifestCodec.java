@@ -4,12 +4,13 @@ import com.google.common.hash.Hashing;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.proto.backup.BackupManifest;
 import java.nio.ByteBuffer;
 
 /**
  * Encodes and decodes a manifest file: {@code ["FLAREBAK"][u32 format][BackupManifest][u32 CRC32C
- * of all before]}.
+ * of all before]}. Every format keeps this frame, so that a newer one is not taken for corruption.
  */
 final class ManifestCodec {
     /** Enough for the largest access policy and for 16 TiB of data. */
@@ -20,7 +21,11 @@ final class ManifestCodec {
     /** "FLAREENC", with which the files of {@code rdb-backup-encryption} start. */
     private static final long ENCRYPTED_MAGIC = 0x464c415245454e43L;
 
-    private static final int FORMAT = 2;
+    /** Its data files are not compressed, and their names lack the backup's ID. */
+    static final int UNCOMPRESSED_FORMAT = 1;
+
+    static final int FORMAT = 2;
+
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
 
     private ManifestCodec() {}
@@ -32,7 +37,7 @@ final class ManifestCodec {
         return out.putInt(checksum(out.array(), out.position())).array();
     }
 
-    static BackupManifest decode(String file, byte[] content) {
+    static StoredBackup decode(BackupStorage storage, String file, byte[] content) {
         ByteBuffer in = ByteBuffer.wrap(content);
         int end = content.length - Integer.BYTES;
         if (end >= HEADER_BYTES && in.getLong(0) == ENCRYPTED_MAGIC) {
@@ -47,16 +52,23 @@ final class ManifestCodec {
             throw BackupErrors.corrupt(file, "its checksum does not match");
         }
         int format = in.getInt();
-        if (format != FORMAT) {
-            throw new RequestRejectedException(
-                    "backup file %s has format %d, but this release reads format %d; use the release that wrote it"
-                            .formatted(file, format, FORMAT));
+        if (Integer.compareUnsigned(format, FORMAT) > 0) {
+            throw BackupErrors.newer(
+                    file,
+                    "it has format %s, but this release reads formats up to %d"
+                            .formatted(Integer.toUnsignedString(format), FORMAT));
+        }
+        if (format == 0) {
+            throw BackupErrors.corrupt(file, "it has format 0");
         }
         try {
             BackupManifest manifest = BackupManifest.parseFrom(in.limit(end));
+            if (manifest.getUnknownFields().getSerializedSize() > 0) {
+                throw BackupErrors.newer(file, "it has an unknown field");
+            }
             manifest.getNamespacesList()
                     .forEach(each -> Namespace.of(each.getType(), each.getName()));
-            return manifest;
+            return new StoredBackup(storage, format, manifest);
         } catch (IllegalArgumentException e) {
             throw BackupErrors.corrupt(file, "it has an invalid key space name");
         } catch (InvalidProtocolBufferException e) {

@@ -248,10 +248,11 @@ final class RestoreAttempt {
                                 options.progress()
                                         .onProgress(
                                                 BackupProgress.Stage.LOAD,
-                                                bytes,
+                                                Math.min(bytes, manifest.getDataBytes()),
                                                 manifest.getDataBytes()));
         try (ChainReader entries = new ChainReader(chain)) {
-            entries.forEachRemaining(pipeline::add);
+            entries.forEachRemaining(
+                    entry -> chain.converter().convert(entry).forEach(pipeline::add));
         }
         pipeline.finish();
     }

@@ -22,7 +22,7 @@ import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 
 /** One complete backup and its storage. */
-public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
+public record StoredBackup(BackupStorage storage, int format, BackupManifest manifest) {
     static final String MANIFEST = "MANIFEST";
     static final String CLAIM = "STARTED";
 
@@ -30,8 +30,7 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
     public static StoredBackup open(BackupStorage storage) {
         String file = locate(storage, MANIFEST);
         try {
-            StoredBackup backup =
-                    new StoredBackup(storage, ManifestCodec.decode(file, readManifest(storage)));
+            StoredBackup backup = ManifestCodec.decode(storage, file, readManifest(storage));
             backup.checkSizes();
             backup.checkClaim();
             return backup;
@@ -65,13 +64,13 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
     void checkSizes() throws IOException {
         Map<String, Long> sizes = new HashMap<>();
         for (int i = 0; i < manifest.getFilesCount(); i++) {
-            sizes.put(dataFileName(manifest.getId(), i), -1L);
+            sizes.put(nameOf(i), -1L);
         }
         try (Stream<BackupStorage.Entry> entries = storage.list()) {
             entries.forEach(entry -> sizes.replace(entry.name(), entry.sizeBytes()));
         }
         for (int i = 0; i < manifest.getFilesCount(); i++) {
-            long size = sizes.getOrDefault(dataFileName(manifest.getId(), i), -1L);
+            long size = sizes.getOrDefault(nameOf(i), -1L);
             long expected = manifest.getFiles(i).getSizeBytes();
             if (size < 0) {
                 throw BackupErrors.cannotRead(dataFile(i), new NoSuchFileException(dataFile(i)));
@@ -114,6 +113,16 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
         return String.format(Locale.ROOT, "%s-%06d.gz", formatId(id), index + 1);
     }
 
+    private String nameOf(int index) {
+        return isCompressed()
+                ? dataFileName(manifest.getId(), index)
+                : String.format(Locale.ROOT, "%06d.data", index + 1);
+    }
+
+    boolean isCompressed() {
+        return format != ManifestCodec.UNCOMPRESSED_FORMAT;
+    }
+
     static String formatId(long id) {
         return HexFormat.of().toHexDigits(id);
     }
@@ -121,13 +130,12 @@ public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
     /** Opens a data file. The stream ends at the size that the manifest states. */
     InputStream readDataFile(int index) throws IOException {
         return ByteStreams.limit(
-                storage.read(dataFileName(manifest.getId(), index)),
-                manifest.getFiles(index).getSizeBytes());
+                storage.read(nameOf(index)), manifest.getFiles(index).getSizeBytes());
     }
 
     /** Returns the path or URL of a data file, for messages. */
     String dataFile(int index) {
-        return locate(storage, dataFileName(manifest.getId(), index));
+        return locate(storage, nameOf(index));
     }
 
     /** Returns the path or URL of the manifest, for messages. */

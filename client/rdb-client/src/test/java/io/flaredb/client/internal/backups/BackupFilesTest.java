@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.common.collect.Lists;
+import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
+import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.CorruptionException;
@@ -16,6 +18,7 @@ import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupRecord;
 import io.flaredb.proto.kv.BackupEntry;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -223,6 +226,44 @@ class BackupFilesTest {
         assertThatThrownBy(() -> chain("full"))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContainingAll("etcd key space \"default\"", "use the flaredb command");
+    }
+
+    @Test
+    void saysThatAnIntactBaseWithAHigherFormatIsFromANewerRelease() throws IOException {
+        write("full", null, entries("a"));
+        write("next", "full", entries("b"));
+        Path manifest = root.resolve("full/MANIFEST");
+        byte[] content = Files.readAllBytes(manifest);
+        ByteBuffer fields = ByteBuffer.wrap(content).putInt(8, ManifestCodec.FORMAT + 1);
+        Files.write(manifest, content);
+        assertThatThrownBy(() -> chain("next")).isInstanceOf(CorruptionException.class);
+
+        int end = content.length - Integer.BYTES;
+        fields.putInt(end, Hashing.crc32c().hashBytes(content, 0, end).asInt());
+        Files.write(manifest, content);
+
+        assertIsFromNewerRelease("next");
+    }
+
+    @Test
+    void saysThatAnUnknownFieldOrKindIsFromANewerRelease() throws IOException {
+        var unknown = UnknownFieldSet.newBuilder().mergeVarintField(99, 1).build();
+        write("entry", null, List.of(BackupEntry.newBuilder().setUnknownFields(unknown).build()));
+        try (BackupWriter kind = new BackupWriter(storage("kind"), 7, 200);
+                BackupWriter manifest = new BackupWriter(storage("manifest"), 8, 200)) {
+            kind.append(BackupRecord.newBuilder().setKindValue(99).build());
+            kind.commit(emptyManifest());
+            manifest.commit(emptyManifest().setUnknownFields(unknown));
+        }
+
+        Stream.of("entry", "kind", "manifest").forEach(this::assertIsFromNewerRelease);
+    }
+
+    private void assertIsFromNewerRelease(String name) {
+        assertThatThrownBy(() -> chain(name))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasMessageContaining("is from a newer release")
+                .hasMessageNotContaining("corrupt");
     }
 
     private static BackupManifest.Builder emptyManifest() {

@@ -142,7 +142,8 @@ public final class BackupFilesTarget implements FuzzTarget {
             }
         }
         try (ChainReader entries = new ChainReader(chain)) {
-            entries.forEachRemaining(BackupFilesTarget::load);
+            entries.forEachRemaining(
+                    entry -> chain.converter().convert(entry).forEach(BackupFilesTarget::load));
         }
     }
 
