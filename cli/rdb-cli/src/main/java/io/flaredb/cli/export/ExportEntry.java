@@ -33,6 +33,12 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
     private static final String BASE64 = "_base64";
     private static final List<String> FIELDS =
             List.of("space", "key", "key_base64", "value", "value_base64", "ttl_ms");
+
+    /**
+     * Format 1 does not state its number. A later one must start with a line of only this field.
+     */
+    private static final String FORMAT = "format";
+
     private static final int MAX_QUOTED_CHARS = 40;
 
     String toJson() {
@@ -104,12 +110,17 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
             json.beginObject();
             while (json.hasNext()) {
                 String name = json.nextName();
+                if (name.equals(FORMAT)) {
+                    throw new IllegalArgumentException(
+                            "the export states a format, so it is from a newer release of FlareDB; use that release or a later one");
+                }
                 if (!FIELDS.contains(name)) {
                     throw new IllegalArgumentException(
                             "unknown field "
                                     + quoted(name)
                                     + "; the fields are "
-                                    + String.join(", ", FIELDS));
+                                    + String.join(", ", FIELDS)
+                                    + "; if a newer release of FlareDB wrote the line, use that release");
                 }
                 JsonToken type = name.equals("ttl_ms") ? JsonToken.NUMBER : JsonToken.STRING;
                 if (json.peek() != type) {

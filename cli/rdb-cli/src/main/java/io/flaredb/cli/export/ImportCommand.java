@@ -72,7 +72,9 @@ public final class ImportCommand extends BulkCommand {
             for (int i = 0; i < SAMPLES; i++) {
                 channel.position(channel.size() / SAMPLES * i);
                 BoundedLineReader lines = new BoundedLineReader(Channels.newInputStream(channel));
-                lines.next(); // incomplete
+                if (i > 0) {
+                    lines.next(); // incomplete
+                }
                 byte[] line = lines.next();
                 if (line != null) {
                     keys.add(ExportEntry.parse(line).key());

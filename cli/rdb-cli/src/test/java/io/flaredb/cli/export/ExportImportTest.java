@@ -258,6 +258,13 @@ class ExportImportTest {
     }
 
     @Test
+    void importsNothingOfAnExportFromANewerRelease() {
+        assertThat(run("{\"format\":2}\n" + line("raw", "a", "1"), "import").err())
+                .contains("from a newer release", "nothing was imported");
+        assertThat(db.raw().count(KeyRange.ALL)).isZero();
+    }
+
+    @Test
     void rejectsAnEndlessLine() {
         assertThat(run("", "import", "/dev/zero").err())
                 .contains("line 1: the line exceeds", "nothing was imported");
