@@ -46,6 +46,8 @@ public final class StoreFormat {
     /** The format of the first release. All formats from it on open in place. */
     public static final int FIRST_RELEASED = 16;
 
+    private static final int FIRST_WITH_BACKUPS = 12;
+
     /** Keeps RocksDB from opening all SST files to read one key. */
     private static final int MAX_OPEN_FILES = 20;
 
@@ -75,12 +77,25 @@ public final class StoreFormat {
                                     version,
                                     FIRST_RELEASED,
                                     VERSION,
-                                    adviceFor(version)));
+                                    adviceFor((int) version)));
         }
     }
 
-    private static String adviceFor(long version) {
-        return "see docs/how-to/migrate-early-formats.md";
+    /** Returns how to carry the keys of an unreleased format over. */
+    private static String adviceFor(int version) {
+        String build =
+                switch (version) {
+                    case 7 -> "a build of commit a0fe3f69";
+                    case 8, 9, 10 -> "a build of commit 793114d2";
+                    case 13 -> "a build of commit 711fdddb";
+                    default -> "the build that wrote it";
+                };
+        String steps =
+                version < FIRST_WITH_BACKUPS
+                        ? "save the output of 'flaredb raw scan' and 'flaredb cas scan', and load it into a new directory with 'flaredb import'"
+                        : "run that build's 'flaredb backup create', and load the backup into a new directory with 'flaredb backup restore'";
+        return "to carry its keys over, serve it with %s, %s; docs/how-to/migrate-early-formats.md has the commands"
+                .formatted(build, steps);
     }
 
     /** Reads the version without the other column families, which differ between formats. */
