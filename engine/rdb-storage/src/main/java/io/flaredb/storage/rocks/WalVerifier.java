@@ -30,6 +30,9 @@ final class WalVerifier {
     /** A write batch starts with [first sequence number u64 LE][count u32 LE]. */
     private static final int BATCH_HEADER_BYTES = 12;
 
+    /** A sequence number has 56 bits. */
+    private static final long SEQUENCE_MASK = (1L << 56) - 1;
+
     private final Path directory;
     private final SyncMark mark;
     private final List<TornTail> tails = new ArrayList<>();
@@ -138,7 +141,7 @@ final class WalVerifier {
             }
             ByteBuffer batch = record.head();
             if (batch.limit() >= BATCH_HEADER_BYTES && batch.getInt(Long.BYTES) > 0) {
-                recovered = batch.getLong(0) + batch.getInt(Long.BYTES) - 1;
+                recovered = (batch.getLong(0) & SEQUENCE_MASK) + batch.getInt(Long.BYTES) - 1;
             }
         }
         Remainder rest = reader.remainder();
