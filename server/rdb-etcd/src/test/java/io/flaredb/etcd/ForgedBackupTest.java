@@ -308,7 +308,7 @@ class ForgedBackupTest {
     }
 
     /** A full backup with one data file. */
-    private static final class Contents {
+    static final class Contents {
         private static final int HEADER_BYTES = 12;
 
         final BackupManifest.Builder manifest = BackupManifest.newBuilder();

@@ -378,32 +378,32 @@ class EtcdStateMachineTest {
     /** Applies one log entry, and returns whether it must take a revision. */
     private boolean changeRandomly(Random random, SortedMap<String, Long> keys) {
         String key = randomKey(random);
-        switch (random.nextInt(20)) {
+        return switch (random.nextInt(20)) {
             case 0 -> {
                 String end = Character.toString(key.charAt(0) + 6);
                 startWrite(delete(key, end));
-                return keys.subMap(key, end).keySet().removeIf(_ -> true);
+                yield keys.subMap(key, end).keySet().removeIf(_ -> true);
             }
             case 1 -> {
                 applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
-                return keys.values().removeIf(lease -> lease == 7);
+                yield keys.values().removeIf(lease -> lease == 7);
             }
             case 2 -> {
                 applyEntry(request().setDeleteRange(delete(key, "")));
-                return keys.remove(key) != null;
+                yield keys.remove(key) != null;
             }
             case 3, 4, 5, 6, 7, 8, 9 -> {
                 applyEntry(sweep());
                 applyEntry(grant(7));
-                return false;
+                yield false;
             }
             default -> {
                 long lease = random.nextInt(4) == 0 || reader().liveLease(7) == null ? 0 : 7;
                 applyEntry(request().setPut(put(key, "").setLease(lease)));
                 keys.put(key, lease);
-                return true;
+                yield true;
             }
-        }
+        };
     }
 
     private void assertRange(SortedMap<String, Long> keys, long revision, String end) {
