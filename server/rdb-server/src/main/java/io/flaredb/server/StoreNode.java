@@ -33,6 +33,7 @@ import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.server.migration.Format16Migration;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.readsnapshot.SnapshotCoordinator;
@@ -229,7 +230,8 @@ public final class StoreNode implements AutoCloseable {
         BanDetector.checkNotBanned(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
         try {
-
+            Format16Migration.run(engine);
+            engine.raiseFormat();
             if (engine.identity().isEmpty()) {
                 // Persist the UUID first, so that registration is idempotent across a crash.
                 byte[] random = new byte[UuidBytes.LENGTH];

@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -112,11 +113,30 @@ public final class RaftLogEditor {
         for (long index = first; index <= log.lastIndex(); index++) {
             LogEntry entry = Objects.requireNonNull(read(index));
             if (entry.getType() == EntryType.ENTRY_TYPE_DATA) {
-                byte[] command = new byte[entry.getData().remaining()];
-                entry.getData().get(command);
-                reader.accept(command);
+                reader.accept(commandOf(entry));
             }
         }
+    }
+
+    /**
+     * Replaces the command of every stored entry, durably on return. An interrupted call may have
+     * replaced any of them. The replica must be stopped.
+     */
+    public void rewriteCommands(UnaryOperator<byte[]> rewrite) {
+        log.rewrite((index, stored) -> {
+            LogEntry entry = EngineLogStorage.decode(index, stored);
+            if (entry.getType() != EntryType.ENTRY_TYPE_DATA) {
+                return stored;
+            }
+            entry.setData(ByteBuffer.wrap(rewrite.apply(commandOf(entry))));
+            return EngineLogStorage.encode(List.of(entry)).getFirst().bytes();
+        });
+    }
+
+    private static byte[] commandOf(LogEntry entry) {
+        byte[] command = new byte[entry.getData().remaining()];
+        entry.getData().get(command);
+        return command;
     }
 
     /**

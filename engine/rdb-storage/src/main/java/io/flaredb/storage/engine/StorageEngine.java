@@ -1,5 +1,7 @@
 package io.flaredb.storage.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
@@ -47,6 +49,8 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The storage engine of one data directory. It holds the raw and CAS entries and the metadata of
@@ -65,6 +69,8 @@ import org.rocksdb.WriteBatch;
  * cannot be read.
  */
 public final class StorageEngine extends AbstractKvView implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(StorageEngine.class);
+
     private final DataDirectory directory;
     private final RocksHandle rocks;
     private final RaftLogStore log;
@@ -152,6 +158,27 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         StorageEngine engine = openFor(dataDir, options, expected);
         engine.space.fillReserveFile();
         return engine;
+    }
+
+    /** Returns the format version of the data directory. */
+    public int format() {
+        return StateValue.toU32(StateKey.FORMAT, requireNonNull(rocks.get(StateKey.FORMAT)));
+    }
+
+    /**
+     * Records that the directory has the current format, durably on return. Earlier releases then
+     * reject it. Call this after the migrations, and before the first record of that format.
+     */
+    public void raiseFormat() {
+        int stored = format();
+        if (stored < StoreFormat.VERSION) {
+            withWriterLock(() -> putState(StateKey.FORMAT, StateValue.ofU32(StoreFormat.VERSION)));
+            LOG.info(
+                    "upgraded data directory {} from format {} to format {}",
+                    directory.path(),
+                    stored,
+                    StoreFormat.VERSION);
+        }
     }
 
     /** Returns the identity of the data directory, or empty if none has been written. */

@@ -23,23 +23,21 @@ import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * The version of everything that a data directory stores. This class rejects the directories that
- * this release cannot open, upgrades those of earlier releases, and initializes new ones.
+ * this release cannot open, and initializes new ones. The owner of an older directory migrates it,
+ * and then calls {@link StorageEngine#raiseFormat}.
  *
  * <p>Every format has its version under {@link StateKey#FORMAT} in {@code raft_state}, so that any
- * release can name the format of any other.
+ * release can name the format of any other. For the same reason, the records of what was synced
+ * must stay readable by earlier releases.
  *
  * <p>RocksDB creates column families one at a time, so a crash can leave only some of them. The
  * format version is written last. A missing column family is corruption if the version is present,
  * and an interrupted creation if it is not.
  */
 public final class StoreFormat {
-    private static final Logger LOG = LoggerFactory.getLogger(StoreFormat.class);
-
     /** The format that this release writes. */
     public static final int VERSION = 17;
 
@@ -130,8 +128,7 @@ public final class StoreFormat {
     }
 
     /**
-     * Completes the creation of a new instance, or validates and upgrades one that has passed
-     * {@link #check}.
+     * Completes the creation of a new instance, or validates one that has passed {@link #check}.
      */
     static void establish(Path directory, RocksStore store) {
         Set<ColumnFamily> missing = store.missingFamilies();
@@ -146,8 +143,6 @@ public final class StoreFormat {
                 throw new DataCorruptionException(
                         "data directory %s has lost the column family %s"
                                 .formatted(directory, missing.iterator().next().familyName()));
-            } else {
-                upgrade(directory, store, StateValue.toU32(StateKey.FORMAT, stored));
             }
         } catch (RocksDBException e) {
             throw RocksErrors.onOpen(directory, e);
@@ -161,22 +156,6 @@ public final class StoreFormat {
         }
         store.createFamilies(List.copyOf(store.missingFamilies()));
         writeVersion(store);
-    }
-
-    /**
-     * Format 17 adds records and log commands to format 16, and reads those of format 16 as they
-     * are. The upgrade is therefore one atomic write, which precedes the first new record.
-     */
-    private static void upgrade(Path directory, RocksStore store, int version)
-            throws RocksDBException {
-        if (version < VERSION) {
-            writeVersion(store);
-            LOG.info(
-                    "upgraded data directory {} from format {} to format {}",
-                    directory,
-                    version,
-                    VERSION);
-        }
     }
 
     private static void writeVersion(RocksStore store) throws RocksDBException {

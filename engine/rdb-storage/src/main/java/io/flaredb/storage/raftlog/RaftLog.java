@@ -6,6 +6,7 @@ import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import java.util.List;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -158,6 +159,15 @@ public final class RaftLog {
     /** Deletes all entries. The next entry must be appended at index {@code next}. */
     public void reset(long next) {
         write(() -> log.reset(next));
+    }
+
+    /**
+     * Replaces the bytes of the current and the retained entries, durably on return.
+     *
+     * @param rewrite receives the index and the bytes of an entry
+     */
+    public void rewrite(BiFunction<Long, byte[], byte[]> rewrite) {
+        host.write(() -> log.rewrite(rewrite));
     }
 
     private void write(Write write) {

@@ -5,7 +5,9 @@ import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.function.BiFunction;
 import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ReadOptions;
@@ -101,6 +103,22 @@ final class RegionLog {
                     }
                 },
                 beforeSync);
+    }
+
+    /** Replaces the payloads of the current and the retained entries. */
+    void rewrite(BiFunction<Long, byte[], byte[]> rewrite) throws DiskWriteException {
+        for (long index = lastIndex(); ; index--) {
+            byte[] stored = read(index);
+            if (stored == null) {
+                break;
+            }
+            byte[] key = LogKeys.entry(region, index);
+            byte[] rewritten = rewrite.apply(index, stored);
+            if (!Arrays.equals(rewritten, stored)) {
+                store.write(batch -> batch.put(store.entries(), key, rewritten));
+            }
+        }
+        store.sync();
     }
 
     /**

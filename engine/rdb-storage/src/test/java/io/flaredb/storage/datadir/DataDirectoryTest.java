@@ -157,11 +157,15 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void marksAnEarlierFormatAsUpgradedSoThatItsReleaseCannotMisreadNewRecords() {
+    void keepsAnEarlierFormatUntilItsOwnerRaisesIt() {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(StoreFormat.FIRST_RELEASED);
-
         StorageEngine.open(dir, OPTIONS).close();
+
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+            assertThat(engine.format()).isEqualTo(StoreFormat.FIRST_RELEASED);
+            engine.raiseFormat();
+        }
 
         assertThat(RawStore.get(dir, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode())))
                 .isEqualTo(StateValue.ofU32(StoreFormat.VERSION));

@@ -95,7 +95,15 @@ public final class EtcdStateMachine implements StateMachineExtension {
                             KeySpaceRequest.parser(),
                             UnsafeByteOperations.unsafeWrap(command.payload().unsafeArray()));
             KeySpaceUpdate update =
-                    new KeySpaceUpdate(batch, command.namespace(), limits, allowance);
+                    new KeySpaceUpdate(
+                            batch,
+                            command.namespace(),
+                            limits,
+                            allowance,
+                            request.getFromFormat16());
+            if (update.isFromFormat16) { // The mark must not add to the cost of the request.
+                request = request.toBuilder().clearFromFormat16().build();
+            }
             try {
                 if (ReplicaChecks.isOutdated(request, update.state)) {
                     return retain(ReplicaChecks.outdated(update.state));
@@ -110,7 +118,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                     SpaceAlarms.checkInactive(update.state);
                 }
                 CommandResult.Opaque result = execute(request, update);
-                Format16Commands.afterCommand(request, update.state);
+                Format16Commands.afterCommand(update);
                 update.saveState();
                 return result;
             } catch (EtcdException e) {

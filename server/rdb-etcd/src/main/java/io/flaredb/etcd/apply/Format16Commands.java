@@ -1,25 +1,20 @@
 package io.flaredb.etcd.apply;
 
 import io.flaredb.bytes.internal.RejectionReason;
-import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.KeySpaceRequest;
-import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.transaction.BlockedException;
 
 /**
  * Gives the commands in a log of store format 16 their original effects, which clients have seen.
  *
- * <p>That format paused between expensive writes, so its log has attempts that had no effect. Its
- * commands lack an {@code authorization}, which every later expensive write or revocation has. Only
- * such commands start and observe a pause, and the first later command deletes it.
+ * <p>That format paused between expensive writes, so its log has attempts that had no effect. Only
+ * the commands that the migration has marked start and observe a pause. They precede all other
+ * commands, the first of which deletes the pause.
  */
 final class Format16Commands {
     private static final long MIN_PAUSE_MILLIS = 300;
     private static final long MAX_PAUSE_MILLIS = 2_000;
-
-    /** A pause that has ended. It makes the end of the pending write start the next one. */
-    private static final long ENDED_PAUSE = 1;
 
     private Format16Commands() {}
 
@@ -30,27 +25,23 @@ final class Format16Commands {
 
     /** Throws {@link BlockedException} if a write had no effect because of a pause. */
     static void checkPause(KeySpaceRequest request, KeySpaceUpdate update) {
-        if (request.getIsExpensive()
-                && !request.hasAuthorization()
+        if (update.isFromFormat16
+                && request.getIsExpensive()
                 && update.regionTimeMillis() < update.state.getWritePauseEndMs()) {
             throw new BlockedException(RejectionReason.LARGE_WRITE);
         }
     }
 
     /** Called after a command has been executed. */
-    static void afterCommand(KeySpaceRequest request, KeySpaceState.Builder state) {
-        if (request.hasAuthorization()) {
-            state.clearWritePauseEndMs();
-        } else if ((request.getIsExpensive() || request.hasLeaseRevoke())
-                && MvccReader.hasPendingWrite(state)
-                && state.getWritePauseEndMs() == 0) {
-            state.setWritePauseEndMs(ENDED_PAUSE);
+    static void afterCommand(KeySpaceUpdate update) {
+        if (!update.isFromFormat16) {
+            update.state.clearWritePauseEndMs();
         }
     }
 
     /** Called before the counters of a completed pending write are cleared. */
     static void afterPendingWrite(KeySpaceUpdate update) {
-        if (update.state.getWritePauseEndMs() != 0) {
+        if (update.isFromFormat16) {
             long now = update.regionTimeMillis();
             long durationMillis = now - update.state.getWriteStartMs();
             update.state.setWritePauseEndMs(

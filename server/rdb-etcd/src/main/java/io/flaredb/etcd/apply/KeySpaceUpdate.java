@@ -25,13 +25,19 @@ final class KeySpaceUpdate {
     final ApplyLimits limits;
     final EntryAllowance allowance;
     final MvccWriter writer;
+    final boolean isFromFormat16;
     private final KeySpaceState before;
 
     /** The counters, which the command may change. */
     final KeySpaceState.Builder state;
 
     KeySpaceUpdate(
-            StorageBatch batch, Namespace namespace, ApplyLimits limits, EntryAllowance allowance) {
+            StorageBatch batch,
+            Namespace namespace,
+            ApplyLimits limits,
+            EntryAllowance allowance,
+            boolean isFromFormat16) {
+        this.isFromFormat16 = isFromFormat16;
         this.batch = batch;
         this.limits = limits;
         this.allowance = allowance;

@@ -45,14 +45,6 @@ public final class KeySpaceAccess {
     /** A load may have started before the version that a call needs, or reach a lagging replica. */
     private static final int MAX_LOADS = 3;
 
-    private static final Authorization NEVER_OUTDATED =
-            Authorization.newBuilder()
-                    .setPolicy(
-                            PolicyVersion.newBuilder()
-                                    .setVersionBase(Long.MAX_VALUE)
-                                    .setNumber(Long.MAX_VALUE))
-                    .build();
-
     private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
     private static final KeySpaceRequest READ_POLICY =
             KeySpaceRequest.newBuilder().setReadPolicy(true).build();
@@ -126,17 +118,9 @@ public final class KeySpaceAccess {
     /** Sends a request if its caller is permitted. */
     CompletableFuture<KeySpaceResponse> send(
             KeySpaceRequest request, RequestContext context, ReplicaRoute route) {
-        if (context.caller().kind() != CallerIdentity.Kind.NODE) {
-            return attempt(request, context, route, 1);
-        }
-        // The state machine takes these for commands of store format 16 if they have none.
-        boolean needsAuthorization = request.getIsExpensive() || request.hasLeaseRevoke();
-        return sendAndCatchUp(
-                needsAuthorization
-                        ? request.toBuilder().setAuthorization(NEVER_OUTDATED).build()
-                        : request,
-                context,
-                route);
+        return context.caller().kind() == CallerIdentity.Kind.NODE
+                ? sendAndCatchUp(request, context, route)
+                : attempt(request, context, route, 1);
     }
 
     private CompletableFuture<KeySpaceResponse> attempt(

@@ -1052,6 +1052,17 @@ class EtcdStateMachineTest {
     }
 
     @Test
+    void pendingWriteOfFormat16StartsAPauseAlsoIfItsFirstStepWasFlushed() {
+        putKeys(0, "a", "b", "c", "d", "w", "x", "y", "z");
+        startWrite(delete("a", "e"));
+        isFormat16 = true;
+        finishWrite();
+
+        assertThatThrownBy(() -> startWrite(delete("w", "\0")))
+                .isInstanceOf(BlockedException.class);
+    }
+
+    @Test
     void laterWriteEndsThePausesOfFormat16() {
         isFormat16 = true;
         putKeys(0, "a", "b", "c", "d", "w", "x", "y", "z");
@@ -1231,9 +1242,7 @@ class EtcdStateMachineTest {
     }
 
     private Command.Extension commandOf(KeySpaceRequest.Builder request) {
-        if (!isFormat16 && (request.getIsExpensive() || request.hasLeaseRevoke())) {
-            request.getAuthorizationBuilder().getPolicyBuilder().setVersionBase(Long.MAX_VALUE);
-        }
+        request.setFromFormat16(isFormat16);
         return new Command.Extension(
                 LAYOUT.namespace(),
                 Command.Extension.Kind.WRITE,

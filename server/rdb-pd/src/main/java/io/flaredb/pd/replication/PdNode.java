@@ -121,6 +121,7 @@ public final class PdNode implements AutoCloseable {
         SupersededMarker.check(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
+            engine.raiseFormat(); // The PD's records need no migration.
             PdNode node = new PdNode(dataDir, engine, options, onFatal);
             if (options.environment().meterRegistry() != ServerEnvironment.NO_METRICS) {
                 PolicyReceiver.registerGauge(

@@ -8,6 +8,7 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Installation;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.migration.Format16Migration;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.engine.StoreFormat;
@@ -68,10 +69,15 @@ class ReleasedDirectoryIT {
     @MethodSource("formats")
     void embeddedStoreFinishesAnUpgradeThatEndedAfterThePd(int format) throws IOException {
         unpack(format, 1);
-        StorageEngine.open(node(1).resolve("pd"), StorageOptions.defaults()).close();
+        try (StorageEngine pd = open(node(1).resolve("pd"))) {
+            pd.raiseFormat();
+        }
 
         try (FlareDb db = FlareDb.openEmbedded(node(1), FlareProcess.CLIENT_OPTIONS)) {
             assertStoreIsWhole(db);
+        }
+        try (StorageEngine store = open(node(1).resolve("store"))) {
+            assertThat(store.format()).isEqualTo(StoreFormat.VERSION);
         }
     }
 
@@ -80,6 +86,9 @@ class ReleasedDirectoryIT {
     @Tag("ci")
     void majorityOfAClusterServesAndTheLateNodeAgreesWithIt(int format) throws IOException {
         unpack(format, 3);
+        try (StorageEngine store = open(node(1).resolve("store"))) {
+            Format16Migration.run(store); // This node crashes before it raises the format.
+        }
         List<String> addresses = Stream.generate(PortAllocator::address).limit(3).toList();
         String etcd = PortAllocator.address();
 
@@ -141,6 +150,10 @@ class ReleasedDirectoryIT {
 
     private List<String> expected(String file) throws IOException {
         return Files.readAllLines(sample.resolve(file));
+    }
+
+    private static StorageEngine open(Path directory) {
+        return StorageEngine.open(directory, StorageOptions.defaults());
     }
 
     private Path node(int number) {

@@ -47,7 +47,8 @@ final class SampleWriter {
                 case "flushed" -> {
                     writer.prepareCluster();
                     writer.write("flushed");
-                    writer.fill("pending", 8_000);
+                    // Enough keys that their deletion outlasts a transaction.
+                    writer.fill("pending", db.cluster().stores().size() == 1 ? 8_000 : 20_000);
                 }
                 case "logged" -> {
                     writer.write("logged");
