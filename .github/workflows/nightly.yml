@@ -74,6 +74,7 @@ jobs:
               patroni postgresql prometheus promtool protobuf-compiler python3-etcd python3-grpcio python3-protobuf
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # RollingUpgradeIT builds the previous release
           persist-credentials: false
       - run: .ci/maven >>"$GITHUB_PATH"
       - uses: actions/setup-node@v5

@@ -31,12 +31,17 @@ public final class Installation {
      * script execs the JVM, so signals sent to the started process reach the JVM.
      */
     public static List<String> flaredb(String... arguments) {
-        Path jar = root().resolve("cli/rdb-cli/target/flaredb.jar");
+        return flaredb(root(), arguments);
+    }
+
+    /** Like {@link #flaredb(String...)}, for the build in any source tree. */
+    public static List<String> flaredb(Path tree, String... arguments) {
+        Path jar = tree.resolve("cli/rdb-cli/target/flaredb.jar");
         if (!Files.isRegularFile(jar)) {
             throw new IllegalStateException(jar + " is missing: build rdb-cli first");
         }
         List<String> command = new ArrayList<>();
-        command.add(root().resolve("bin/flaredb").toString());
+        command.add(tree.resolve("bin/flaredb").toString());
         command.addAll(List.of(arguments));
         return command;
     }

@@ -23,6 +23,7 @@ public final class Node implements AutoCloseable {
     private final NodeSpec spec;
     private final List<String> arguments;
     private final Path log;
+    private Path release = Installation.root();
     private @Nullable FlareProcess process;
     private long storeId;
 
@@ -40,12 +41,17 @@ public final class Node implements AutoCloseable {
         this.log = log;
     }
 
+    /** Makes the next starts run the build in a source tree, such as that of another release. */
+    public void install(Path tree) {
+        release = tree;
+    }
+
     /** Starts the process without waiting; see {@link #awaitReady}. */
     public void launch() {
         if (process != null) {
             throw new IllegalStateException(name + " is already running");
         }
-        process = spec.start(arguments);
+        process = spec.start(release, arguments);
     }
 
     /**

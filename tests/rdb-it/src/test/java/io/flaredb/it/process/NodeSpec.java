@@ -66,8 +66,13 @@ public record NodeSpec(
      * @param arguments the arguments, without the address and data directory
      */
     public FlareProcess start(List<String> arguments) {
+        return start(Installation.root(), arguments);
+    }
+
+    /** Like {@link #start(List)}, for the build in any source tree. */
+    FlareProcess start(Path tree, List<String> arguments) {
         List<String> command = new ArrayList<>(commandPrefix);
-        command.addAll(Installation.flaredb(arguments.toArray(String[]::new)));
+        command.addAll(Installation.flaredb(tree, arguments.toArray(String[]::new)));
         command.addAll(List.of("--addr", address, "--data-dir", data.toString()));
         if (!address.startsWith("127.")
                 && command.stream().noneMatch(word -> word.startsWith("--tls-"))) {
