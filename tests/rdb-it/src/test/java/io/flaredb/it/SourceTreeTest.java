@@ -13,61 +13,64 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** Checks repository conventions that the compiler does not. */
 class SourceTreeTest {
     private static final Path ROOT = Installation.root();
+    private static final Map<Path, String> SOURCES = readJavaSources();
 
     // The patterns are concatenated so that this file does not match them.
-    private static final Pattern UNFINISHED_MARKER =
-            Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
+    private static final List<String> UNFINISHED_MARKERS =
+            List.of("TO" + "DO", "FIX" + "ME", "X" + "XX");
     private static final Pattern SLEEP =
             Pattern.compile("Thread\\s*\\.\\s*sl" + "eep|TimeUnit\\S*\\.sl" + "eep");
     private static final Pattern PUBLIC_TYPE =
-            Pattern.compile("(?m)^public (?:\\w+ )*(?:class|interface|record|enum|@interface) ");
+            Pattern.compile("\npublic (?:\\w+ )*(?:class|interface|record|enum|@interface) ");
 
     @Test
     void hasNoMarkersOfUnfinishedWork() {
-        assertThat(linesOfSources(UNFINISHED_MARKER.asPredicate())).isEmpty();
+        for (String marker : UNFINISHED_MARKERS) {
+            Pattern word = Pattern.compile("\\b" + marker + "\\b");
+            assertThat(linesContaining(marker)).noneMatch(word.asPredicate());
+        }
     }
 
     /** A sleep is slow and still fails on a busy machine. Wait for a condition instead. */
     @Test
     void hasNoSleeps() {
-        assertThat(linesOfSources(SLEEP.asPredicate())).isEmpty();
+        assertThat(linesContaining("sleep")).noneMatch(SLEEP.asPredicate());
     }
 
     @Test
     void printsNoStackTraceAndDisablesNoTest() {
-        Pattern forbidden = Pattern.compile("printStack" + "Trace\\(\\)|@Dis" + "abled");
-
-        assertThat(linesOfSources(forbidden.asPredicate())).isEmpty();
+        assertThat(linesContaining("printStack" + "Trace()")).isEmpty();
+        assertThat(linesContaining("@Dis" + "abled")).isEmpty();
     }
 
     @Test
     void documentsEveryPublicType() {
         List<Path> undocumented =
-                javaSources().stream()
-                        .filter(file -> PUBLIC_TYPE.matcher(read(file)).find())
-                        .filter(file -> !hasJavadocBeforeItsType(read(file)))
+                SOURCES.entrySet().stream()
+                        .filter(file -> hasUndocumentedPublicType(file.getValue()))
+                        .map(Map.Entry::getKey)
                         .toList();
 
         assertThat(undocumented).isEmpty();
     }
 
-    private static boolean hasJavadocBeforeItsType(String source) {
+    private static boolean hasUndocumentedPublicType(String source) {
         var type = PUBLIC_TYPE.matcher(source);
-        return type.find() && source.substring(0, type.start()).contains("/**");
+        return type.find() && !source.substring(0, type.start()).contains("/**");
     }
 
     @Test
     void everyPackageHasPackageInfo() {
         List<Path> undescribed =
-                javaSources().stream()
+                SOURCES.keySet().stream()
                         .map(Path::getParent)
                         .filter(directory -> directory.toString().contains("/java/"))
                         .distinct()
@@ -152,22 +155,24 @@ class SourceTreeTest {
         return git.stdout();
     }
 
-    private static List<String> linesOfSources(Predicate<String> filter) {
-        return javaSources().stream()
+    private static List<String> linesContaining(String text) {
+        return SOURCES.entrySet().stream()
+                .filter(file -> file.getValue().contains(text))
                 .flatMap(file ->
-                        lines(file).stream()
-                                .filter(filter)
-                                .map(line -> ROOT.relativize(file) + ": " + line.strip()))
+                        file.getValue()
+                                .lines()
+                                .filter(line -> line.contains(text))
+                                .map(line -> ROOT.relativize(file.getKey()) + ": " + line.strip()))
                 .toList();
     }
 
-    private static List<Path> javaSources() {
+    private static Map<Path, String> readJavaSources() {
         try (Stream<Path> modules = Files.walk(ROOT, 2)) {
-            List<Path> sources =
+            Map<Path, String> sources =
                     modules.map(each -> each.resolve("src"))
                             .filter(Files::isDirectory)
                             .flatMap(SourceTreeTest::javaFiles)
-                            .toList();
+                            .collect(Collectors.toMap(file -> file, SourceTreeTest::read));
             assertThat(sources).isNotEmpty();
             return sources;
         } catch (IOException e) {
@@ -189,9 +194,5 @@ class SourceTreeTest {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-    }
-
-    private static List<String> lines(Path file) {
-        return read(file).lines().toList();
     }
 }

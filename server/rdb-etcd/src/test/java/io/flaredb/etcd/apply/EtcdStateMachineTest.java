@@ -101,6 +101,8 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -342,15 +344,15 @@ class EtcdStateMachineTest {
         return (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
     }
 
-    @Test
-    void requestsBetweenTheStepsOfWritesSeeWholeRevisions() {
-        long seed = TestSeed.get();
-        Random random = new Random(seed);
+    /** Several short runs, because every step verifies a backup of the whole history. */
+    @RepeatedTest(10)
+    void requestsBetweenTheStepsOfWritesSeeWholeRevisions(RepetitionInfo run) {
+        Random random = randomOf(run);
         // The keys and their leases, by revision.
         List<TreeMap<String, Long>> expected =
                 new ArrayList<>(Collections.nCopies(2, new TreeMap<>()));
 
-        for (int i = 0; i < 5_000; i++) {
+        for (int i = 0; i < 500; i++) {
             timeMillis += 100;
             try {
                 TreeMap<String, Long> next = new TreeMap<>(expected.getLast());
@@ -369,6 +371,10 @@ class EtcdStateMachineTest {
         for (int revision = 1; revision < expected.size(); revision += 20) {
             assertRange(expected.get(revision), revision, "z");
         }
+    }
+
+    private static Random randomOf(RepetitionInfo run) {
+        return new Random(TestSeed.get() + run.getCurrentRepetition());
     }
 
     private static String randomKey(Random random) {
@@ -436,12 +442,11 @@ class EtcdStateMachineTest {
     }
 
     /** Without a quorum, a replica stays at any of these steps. */
-    @Test
-    void snapshotsAndCompletingReadsShowTheResultOfAWriteAtEveryStep(@TempDir Path directory)
-            throws IOException {
-        long seed = TestSeed.get();
-        Random random = new Random(seed);
-        for (int round = 0; round < 100; round++) {
+    @RepeatedTest(10)
+    void snapshotsAndCompletingReadsShowTheResultOfAWriteAtEveryStep(
+            RepetitionInfo run, @TempDir Path directory) throws IOException {
+        Random random = randomOf(run);
+        for (int round = 0; round < 10; round++) {
             apply(grant(7));
             for (int i = random.nextInt(12); i > 0; i--) {
                 apply(request().setPut(randomPut(random, randomKey(random))));

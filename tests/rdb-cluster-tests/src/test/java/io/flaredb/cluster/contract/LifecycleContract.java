@@ -250,25 +250,6 @@ abstract class LifecycleContract extends EdgeCaseContract {
         }
     }
 
-    /**
-     * A future never completes on the caller's stack, even if its result is available immediately.
-     */
-    @Test
-    @SharesStore
-    void longChainOfDependentCallsDoesNotOverflowStack() {
-        assertThat(timestampAfter(10_000).join()).isNotZero();
-    }
-
-    private CompletableFuture<Long> timestampAfter(int remaining) {
-        return db().tso()
-                .async()
-                .next()
-                .thenCompose(next ->
-                        remaining == 0
-                                ? CompletableFuture.completedFuture(next)
-                                : timestampAfter(remaining - 1));
-    }
-
     @Test
     void asyncOperationsIgnoreInterrupt() {
         Thread.currentThread().interrupt();

@@ -124,8 +124,11 @@ class SimulatedScenariosTest extends SimulatedScenario {
     private boolean electAt(int transition, List<String> keys, Runnable operation) {
         List<RegionId> regions = keys.stream().map(key -> leaderOf(key).id()).toList();
         AtomicInteger remaining = new AtomicInteger(transition);
-        cluster.observe((unused, _) -> {
-            if (remaining.decrementAndGet() == 0) {
+        cluster.observe((_, each) -> {
+            // A new replica repeats every consistency check in its log. They are no part of the
+            // operation, and would outnumber its transitions.
+            if (!each.procedure().toString().equals("ReplicaComparison")
+                    && remaining.decrementAndGet() == 0) {
                 regions.forEach(this::electFollower);
             }
         });
@@ -381,7 +384,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                     setPaused("repair", true);
                     RegionPeer target = leaderOf("a");
                     RegionPeer source = leaderOf("m");
-                    cluster.observe((unused, transition) -> {
+                    cluster.observe((_, transition) -> {
                         if (transition.state().name().equals("PREPARING")) {
                             disconnect(1, source.id(), isSourceStuck);
                             disconnect(2, target.id(), isTargetStuck);
@@ -416,7 +419,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                             cluster.replicas().stream()
                                     .flatMap(each -> SimulatedCluster.groupOf(each).stream())
                                     .toList();
-                    cluster.observe((unused, transition) -> {
+                    cluster.observe((_, transition) -> {
                         if (transition.state().name().equals("SPLITTING")) {
                             groups.forEach(group -> group.stallApply(70 * SECOND));
                         }

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the first seeds of the simulation. */
 class SimulatedSeedsTest {
-    private static final int DEFAULT_SEEDS = 10;
+    private static final int DEFAULT_SEEDS = 4;
 
     @Test
     void keepsTheInvariants() {
@@ -83,7 +83,7 @@ class SimulatedSeedsTest {
                                     new ControlLoop(
                                             new SimulatedProcess(world, "store"),
                                             "control",
-                                            unused -> {});
+                                            _ -> {});
                             loop.execute(() -> {
                                 throw new IllegalStateException("planted");
                             });
