@@ -21,6 +21,8 @@
     <flaredb.aot.skip>${flaredb.launcher.skip}</flaredb.aot.skip>
     <!-- Picocli sets these fields. -->
     <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.Parameters,picocli.CommandLine.Option</errorprone.flags>
+    <!-- Hardly any other module is built at the same time. -->
+    <flaredb.test.classes>6</flaredb.test.classes>
   </properties>
 
   <dependencies>

@@ -15,8 +15,9 @@
     <!-- This module has no jar. -->
     <maven.install.skip>true</maven.install.skip>
     <maven.deploy.skip>true</maven.deploy.skip>
-    <!-- Each test class starts its own processes, which saturate the CPU cores. -->
-    <flaredb.test.classes>2</flaredb.test.classes>
+    <!-- Each test class starts its own processes. Some saturate the CPU cores, but most start one
+         command after another. -->
+    <flaredb.test.classes>3</flaredb.test.classes>
     <log4j.version>2.25.3</log4j.version>
     <unsupported.grpc.version>1.58.0</unsupported.grpc.version>
     <unsupported.protobuf.version>3.19.6</unsupported.protobuf.version>

@@ -17,10 +17,13 @@ import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /**
  * Tests the startup, startup failures and shutdown of {@code dev}, {@code pd} and {@code server}.
  */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for elections and timeouts
 class DaemonCommandsTest {
     private static final String ANY = "127.0.0.1:0";
 

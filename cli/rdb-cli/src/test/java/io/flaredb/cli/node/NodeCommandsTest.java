@@ -26,8 +26,11 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Runs {@code flaredb node} and {@code flaredb init} in this JVM. */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for elections and timeouts
 class NodeCommandsTest {
     private final List<InProcessDaemon> started = new ArrayList<>();
     private final List<String> addresses = PortAllocator.addresses(3);
