@@ -603,7 +603,9 @@
             <trimStackTrace>false</trimStackTrace>
             <excludedGroups>${flaredb.it.excludedTags}</excludedGroups>
             <properties>
-              <configurationParameters>${flaredb.test.parameters}</configurationParameters>
+              <!-- Only the real processes of Failsafe's tests keep their data on a disk. -->
+              <configurationParameters>${flaredb.test.parameters}
+                junit.jupiter.tempdir.factory.default = io.flaredb.testlog.MemoryDirectories</configurationParameters>
             </properties>
           </configuration>
         </plugin>

@@ -9,7 +9,7 @@
   </parent>
 
   <artifactId>rdb-testlog</artifactId>
-  <description>Configures every test JVM: output to files, the summary, the seed, ports and the defaults of waits.</description>
+  <description>Configures every test JVM: output to files, the summary, the seed, ports, directories and the defaults of waits.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.testlog</flaredb.module.name>
@@ -24,6 +24,10 @@
     <dependency>
       <groupId>org.awaitility</groupId>
       <artifactId>awaitility</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter-api</artifactId>
     </dependency>
     <dependency>
       <groupId>net.jqwik</groupId>

@@ -1,4 +1,7 @@
-/** Listeners that JUnit loads into every test JVM, its random seed and its ports. Thread-safe. */
+/**
+ * Listeners that JUnit loads into every test JVM, its random seed, its ports and its temporary
+ * directories. Thread-safe.
+ */
 @NullMarked
 package io.flaredb.testlog;
 

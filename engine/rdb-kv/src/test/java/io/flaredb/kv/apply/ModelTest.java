@@ -17,6 +17,7 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.rocks.RocksStore;
+import io.flaredb.testlog.MemoryDirectories;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -58,7 +59,7 @@ class ModelTest {
 
     @BeforeTry
     void openEngine() throws IOException {
-        dir = Files.createTempDirectory("flaredb-model");
+        dir = MemoryDirectories.create("flaredb-model");
         engine = StorageEngine.open(dir, StateMachineFixture.SMALL);
         model = new ModelStore();
     }

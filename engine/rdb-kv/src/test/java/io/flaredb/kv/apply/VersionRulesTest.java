@@ -12,8 +12,8 @@ import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.testlog.MemoryDirectories;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -242,7 +242,7 @@ class VersionRulesTest {
     @Property(tries = 40)
     void invariantsHoldAcrossCrashesAndSnapshots(@ForAll("steps") List<Step> steps)
             throws IOException {
-        try (TwoReplicas replicas = new TwoReplicas(Files.createTempDirectory("flaredb-rules"))) {
+        try (TwoReplicas replicas = new TwoReplicas(MemoryDirectories.create("flaredb-rules"))) {
             Leader leader = new Leader(replicas);
             steps.forEach(leader::take);
             replicas.check(leader::contents);

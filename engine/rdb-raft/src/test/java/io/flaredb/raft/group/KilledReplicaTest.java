@@ -12,12 +12,14 @@ import java.util.Set;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.io.TempDirFactory;
 
 class KilledReplicaTest {
     private static final int ROUNDS = 4;
     private static final int PUTS_PER_ROUND = 2_000;
 
-    @TempDir Path dir;
+    @TempDir(factory = TempDirFactory.Standard.class) // shared memory may be mounted noexec
+    Path dir;
 
     @Test
     @Tag("full")

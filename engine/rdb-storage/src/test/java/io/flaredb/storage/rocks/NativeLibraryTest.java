@@ -11,31 +11,35 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.io.TempDirFactory;
 import org.rocksdb.RocksDB;
 
 class NativeLibraryTest {
+    @TempDir(factory = TempDirFactory.Standard.class) // shared memory may be mounted noexec
+    private Path temp;
+
     /** Otherwise a server that is interrupted during startup would keep running. */
     @Test
-    void isLoadedWithoutLosingAnInterrupt(@TempDir Path temp) throws Exception {
-        assertThat(loadAndHalt(temp)).isEqualTo("true");
+    void isLoadedWithoutLosingAnInterrupt() throws Exception {
+        assertThat(loadAndHalt()).isEqualTo("true");
     }
 
     @Test
     @EnabledOnOs({OS.LINUX, OS.MAC})
-    void killedProcessLeavesNoCopy(@TempDir Path temp) throws Exception {
-        loadAndHalt(temp);
+    void killedProcessLeavesNoCopy() throws Exception {
+        loadAndHalt();
 
         assertThat(temp).isEmptyDirectory();
     }
 
     @Test
-    void deletesAbandonedCopiesOnly(@TempDir Path temp) throws Exception {
+    void deletesAbandonedCopiesOnly() throws Exception {
         Path abandoned = Files.createDirectory(temp.resolve("flaredb-rocksdb-1"));
         Files.createFile(abandoned.resolve("librocksdbjni-win64.dll"));
         Files.setLastModifiedTime(abandoned, FileTime.fromMillis(0));
         Path loading = Files.createDirectory(temp.resolve("flaredb-rocksdb-2"));
 
-        loadAndHalt(temp);
+        loadAndHalt();
 
         assertThat(abandoned).doesNotExist();
         assertThat(loading).exists();
@@ -50,7 +54,7 @@ class NativeLibraryTest {
     }
 
     /** Returns whether the loading thread was still interrupted. */
-    private static String loadAndHalt(Path temp) throws Exception {
+    private String loadAndHalt() throws Exception {
         Process first = // RocksDB loads once per process
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),

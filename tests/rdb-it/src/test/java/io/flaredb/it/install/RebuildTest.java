@@ -17,6 +17,7 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.io.TempDirFactory;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -28,7 +29,9 @@ class RebuildTest {
     private static final String SOURCE = "cli/rdb-cli/src/main/Main.java";
     private static final String OTHER_SOURCE = "engine/rdb-kv/src/main/Other.java";
 
-    @TempDir private Path directory;
+    @TempDir(factory = TempDirFactory.Standard.class) // shared memory may be mounted noexec
+    private Path directory;
+
     private Path checkout;
 
     @BeforeEach
@@ -175,7 +178,7 @@ class RebuildTest {
 
     @Test
     void concurrentCommandsShareOneBuild() throws IOException {
-        var unused = Prerequisites.program("flock");
+        var _ = Prerequisites.program("flock");
         write(SOURCE, "later");
 
         for (FlareProcess command : List.of(start(""), start(""), start(""))) {

@@ -12,9 +12,9 @@ import io.flaredb.it.simulation.world.World;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.testfaults.DirectoryCopy;
+import io.flaredb.testlog.MemoryDirectories;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -62,7 +62,7 @@ final class SimulationRun {
         int stores = theme.chooseStores(world);
         int replicas = stores > 5 && world.chance(0.7) ? 5 : 3;
         List<Bytes> splitKeys =
-                Stream.of("c", "f").filter(unused -> world.chance(0.65)).map(Bytes::utf8).toList();
+                Stream.of("c", "f").filter(_ -> world.chance(0.65)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster =
                 new SimulatedCluster(
@@ -85,12 +85,7 @@ final class SimulationRun {
     /** Runs a scenario. Its files are kept in memory if possible, where an fsync costs nothing. */
     static World inNewWorld(long seed, Consumer<World> scenario) {
         try {
-            Path memory = Path.of("/dev/shm");
-            Path directory =
-                    Files.isWritable(memory)
-                                    && Files.getFileStore(memory).getUsableSpace() > 2L << 30
-                            ? Files.createTempDirectory(memory, "simulation")
-                            : Files.createTempDirectory("simulation");
+            Path directory = MemoryDirectories.create("simulation");
             try {
                 World world = new World(seed, directory);
                 FailureLog.observe(world, () -> scenario.accept(world));
