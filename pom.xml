@@ -81,10 +81,8 @@
 
     <flaredb.analysis>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/(quick/)?generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.analysis>
 
-    <!-- Static analysis doubles the compile time, so only the profiles ci, quick and full enable it.
-         For the tests, an empty value would select flaredb.checks. -->
+    <!-- Static analysis doubles the compile time, so only the profiles ci, quick and full enable it. -->
     <flaredb.checks />
-    <flaredb.test.checks>-g</flaredb.test.checks>
     <flaredb.format.phase>none</flaredb.format.phase>
 
     <!-- Skips the shell scripts that prepare the build for bin/flaredb. -->
@@ -573,7 +571,6 @@
             <showWarnings>true</showWarnings>
             <parameters>true</parameters>
             <compilerArgument>${flaredb.checks}</compilerArgument>
-            <testCompilerArgument>${flaredb.test.checks}</testCompilerArgument>
             <compilerArgs>
               <arg>-Xlint:all,-processing,-serial,-classfile,-options,-requires-automatic,-try</arg>
               <arg>-XDcompilePolicy=simple</arg>
@@ -782,7 +779,6 @@
         <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
         <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
         <flaredb.checks>${flaredb.analysis}</flaredb.checks>
-        <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
       </properties>
       <build>
         <!-- Maven would not analyze the classes that another build has already compiled. -->
@@ -855,7 +851,6 @@
         <flaredb.it.excludedTags>none</flaredb.it.excludedTags>
         <flaredb.format.phase>verify</flaredb.format.phase>
         <flaredb.checks>${flaredb.analysis}</flaredb.checks>
-        <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
         <flaredb.dist.skip>false</flaredb.dist.skip>
       </properties>
       <modules>

@@ -174,7 +174,9 @@ final class ReplicaRepairTest {
         Runnable startHealthy = stop(3, OPTIONS);
         damage(1, "wrong");
         startLagging.run();
-        eventually().until(() -> Bytes.utf8("wrong").equals(store(2).node().engine().get(KEY)));
+        eventually()
+                .until(() ->
+                        Objects.equals(Bytes.utf8("wrong"), store(2).node().engine().get(KEY)));
 
         startHealthy.run();
 

@@ -43,7 +43,7 @@ class TestOutputTest {
 
         @Test
         void fails() {
-            var unused = TestSeed.get();
+            var _ = TestSeed.get();
             IntStream.range(0, 1_000).forEach(i -> System.err.println("line " + i));
             assertThat(runningSample).isFalse();
         }

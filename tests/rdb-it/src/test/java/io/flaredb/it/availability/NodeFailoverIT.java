@@ -126,8 +126,7 @@ class NodeFailoverIT {
 
     private static CompletableFuture<Long> millisUntil(
             CompletableFuture<?> operation, long fromNanos) {
-        return operation.thenApply(
-                unused -> Duration.ofNanos(System.nanoTime() - fromNanos).toMillis());
+        return operation.thenApply(_ -> Duration.ofNanos(System.nanoTime() - fromNanos).toMillis());
     }
 
     /**

@@ -149,7 +149,7 @@ class PrometheusIT {
         for (JsonElement panel : dashboard.getAsJsonArray("panels")) {
             JsonArray targets = panel.getAsJsonObject().getAsJsonArray("targets");
             for (JsonElement target : Objects.requireNonNullElseGet(targets, JsonArray::new)) {
-                var unused =
+                var _ =
                         server.query(
                                 target.getAsJsonObject()
                                         .get("expr")

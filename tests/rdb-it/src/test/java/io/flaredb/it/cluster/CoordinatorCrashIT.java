@@ -63,8 +63,7 @@ class CoordinatorCrashIT {
                                                 cluster.storeId(0)));
 
                 // The server forwards the request to itself, so no retry survives it.
-                var unused =
-                        catchThrowable(() -> call(db, cluster.storeId(0), kv -> kv.commit(commit)));
+                var _ = catchThrowable(() -> call(db, cluster.storeId(0), kv -> kv.commit(commit)));
                 cluster.awaitCrash(0);
 
                 assertThat(db.cas().count(KeyRange.ALL))

@@ -155,7 +155,7 @@ class OtherLanguagesIT {
         }
         Path example =
                 copyExample("nodejs", "package.json", "package-lock.json", "flaredb.js", "demo.js");
-        var unused =
+        var _ =
                 outputOf(
                         start(
                                 "npm",

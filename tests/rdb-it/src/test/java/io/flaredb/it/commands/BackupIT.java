@@ -67,7 +67,7 @@ class BackupIT {
                                 next,
                                 BackupOptions.DEFAULT
                                         .withBase(full)
-                                        .withProgress((stage, done, unused) -> {
+                                        .withProgress((stage, done, _) -> {
                                             if (stage == BackupProgress.Stage.COPY && done == 1) {
                                                 restartAndMoveReplicas(source, db);
                                             }

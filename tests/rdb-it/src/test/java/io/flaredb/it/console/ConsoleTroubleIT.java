@@ -236,7 +236,7 @@ class ConsoleTroubleIT {
             return new Load(
                     inFlight,
                     done -> {
-                        var unused =
+                        var _ =
                                 db.raw()
                                         .async()
                                         .put(utf8(key()), Bytes.wrap(VALUE))

@@ -103,7 +103,7 @@ class FullDiskIT {
                 FlareDb db = FlareDb.connect(cluster.pdAddress())) {
             awaitWrites(db);
             WatchOptions stored;
-            try (Watch watch = db.watches().watch(KeyRange.ALL, unused -> {})) {
+            try (Watch watch = db.watches().watch(KeyRange.ALL, _ -> {})) {
                 stored = WatchOptions.DEFAULT.from(watch.cursor());
             }
             byte[] value = new byte[VALUE_BYTES];

@@ -90,7 +90,7 @@ final class ClusterObserver implements AutoCloseable {
     }
 
     private void checkMemberId(int index, long id) {
-        assertThat(id).isNotZero().isEqualTo(memberIds.computeIfAbsent(index, unused -> id));
+        assertThat(id).isNotZero().isEqualTo(memberIds.computeIfAbsent(index, _ -> id));
         assertThat(memberIds.values()).doesNotHaveDuplicates();
     }
 

@@ -21,7 +21,7 @@ class EtcdAlertsIT {
 
     @Test
     void alertFiresOnALeaderThatLosesItsQuorum() throws IOException {
-        var unused = Prerequisites.program("prometheus");
+        var _ = Prerequisites.program("prometheus");
         try (EtcdCluster cluster = new EtcdCluster(directory);
                 PrometheusServer prometheus = startPrometheus(cluster)) {
             prometheus.awaitValue("sum(etcd_server_has_leader)", "3");

@@ -81,7 +81,7 @@ class EtcdQuorumLossIT {
                 assertThat(
                                 await().atMost(FlareProcess.DEADLINE)
                                         .ignoreExceptions()
-                                        .until(() -> save(channel), unused -> true))
+                                        .until(() -> save(channel), _ -> true))
                         .isEqualTo(applied);
                 assertThat(read(channel)).isEqualTo(applied);
                 var watch = WatchGrpc.newBlockingV2Stub(channel).watch();
@@ -192,7 +192,7 @@ class EtcdQuorumLossIT {
             }
             revision = kv.txn(txn.build()).getHeader().getRevision();
         }
-        var unused =
+        var _ =
                 KVGrpc.newFutureStub(channel)
                         .deleteRange(
                                 DeleteRangeRequest.newBuilder()

@@ -41,7 +41,7 @@ class PatroniIT {
 
     @Test
     void promotesTheReplicaAfterThePrimaryAndANodeHaveFailed() throws IOException {
-        var unused = Prerequisites.program("patroni");
+        var _ = Prerequisites.program("patroni");
         if (!Files.isDirectory(POSTGRES_VERSIONS)) {
             Prerequisites.skipOrFail("PostgreSQL in " + POSTGRES_VERSIONS);
         }

@@ -16,7 +16,7 @@ final class ReferenceCluster implements AutoCloseable {
     private final List<String> addresses =
             Stream.generate(PortAllocator::address).limit(3).toList();
     private final List<String> peerUrls =
-            addresses.stream().map(unused -> "http://" + PortAllocator.address()).toList();
+            addresses.stream().map(_ -> "http://" + PortAllocator.address()).toList();
     private final Map<Integer, FlareProcess> running = new HashMap<>();
     private final Path directory;
 

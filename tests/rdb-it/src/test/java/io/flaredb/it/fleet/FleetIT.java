@@ -145,7 +145,7 @@ class FleetIT {
             admin.leases().revoke(last);
             LeaseId unrenewed = admin.leases().grantUnmanaged(TTL);
 
-            assertThatThrownBy(() -> admin.watches().watch(FleetMember.KEY, unused -> {}))
+            assertThatThrownBy(() -> admin.watches().watch(FleetMember.KEY, _ -> {}))
                     .isInstanceOf(RequestRejectedException.class)
                     .hasMessageContaining("too many watches");
             List<String> rejections = new ArrayList<>();

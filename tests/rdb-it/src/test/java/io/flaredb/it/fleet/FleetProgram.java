@@ -33,7 +33,7 @@ final class FleetProgram {
         Semaphore starts = new Semaphore(kind.concurrentStarts);
         for (FleetMember member : members) {
             starts.acquire();
-            var unused = member.leased.runAfterBoth(member.watching, starts::release);
+            var _ = member.leased.runAfterBoth(member.watching, starts::release);
             var _ = member.failure.thenAccept(reason -> System.out.println(FAILED + reason));
             switch (kind) {
                 case GRPC ->

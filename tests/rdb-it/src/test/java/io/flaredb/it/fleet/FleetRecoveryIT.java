@@ -172,8 +172,7 @@ class FleetRecoveryIT {
                     .pollInSameThread()
                     .pollDelay(Duration.ZERO)
                     .ignoreExceptionsInstanceOf(UnavailableException.class)
-                    .untilAsserted(
-                            () -> db.watches().watch(FleetMember.KEY, unused -> notified = true));
+                    .untilAsserted(() -> db.watches().watch(FleetMember.KEY, _ -> notified = true));
         }
 
         boolean hasLease() {
@@ -185,7 +184,7 @@ class FleetRecoveryIT {
             if (stopped) {
                 return;
             }
-            var unused =
+            var _ =
                     db.leases()
                             .async()
                             .grant(TTL)
@@ -203,7 +202,7 @@ class FleetRecoveryIT {
             if (stopped) {
                 return;
             }
-            var unused =
+            var _ =
                     lock.async()
                             .acquire()
                             .thenComposeAsync(

@@ -114,7 +114,7 @@ final class GrpcFleetClient {
                                         renewLater(lease);
                                     }
                                 },
-                                unused -> afterBackoff(() -> renew(lease))));
+                                _ -> afterBackoff(() -> renew(lease))));
     }
 
     private void watch() {

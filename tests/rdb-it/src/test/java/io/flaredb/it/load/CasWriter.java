@@ -33,7 +33,7 @@ final class CasWriter implements VerifyingWriter {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        CasKeyModel model = models.computeIfAbsent(key, unused -> new CasKeyModel());
+        CasKeyModel model = models.computeIfAbsent(key, _ -> new CasKeyModel());
         try {
             switch (random.nextInt(8)) {
                 case 0 -> delete(db, key, model);

@@ -42,7 +42,7 @@ final class RawWriter implements VerifyingWriter {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        RawKeyModel model = models.computeIfAbsent(key, unused -> new RawKeyModel());
+        RawKeyModel model = models.computeIfAbsent(key, _ -> new RawKeyModel());
         switch (random.nextInt(10)) {
             case 0 -> write(model, Optional.empty(), () -> db.raw().delete(key));
             case 1 -> {

@@ -84,15 +84,15 @@ final class Burst implements AutoCloseable {
         var response =
                 client.sendAsync(
                         request,
-                        unused ->
+                        _ ->
                                 caller == Caller.NEVER_READS
                                         ? HttpResponse.BodySubscribers.mapping(
                                                 HttpResponse.BodySubscribers.ofInputStream(),
                                                 _ -> true)
                                         : HttpResponse.BodySubscribers.replacing(true));
         outcomes.add(
-                response.handle((done, unused) ->
-                        done == null ? "disconnected" : "HTTP " + done.statusCode()));
+                response.handle(
+                        (done, _) -> done == null ? "disconnected" : "HTTP " + done.statusCode()));
         closed.thenRun(client::shutdownNow);
     }
 

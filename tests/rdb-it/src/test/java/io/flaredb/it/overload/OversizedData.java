@@ -61,7 +61,7 @@ record OversizedData(LeaseId lease, long revision) {
             for (List<Integer> batch : batches(Api.NATIVE, group, 1_000)) {
                 List<Bytes> keys =
                         batch.stream().map(i -> Bytes.utf8(group.key(Api.NATIVE, i))).toList();
-                db.raw().batchPut(Maps.toMap(keys, unused -> value));
+                db.raw().batchPut(Maps.toMap(keys, _ -> value));
                 db.cas()
                         .batch(
                                 Lists.transform(
@@ -123,6 +123,6 @@ record OversizedData(LeaseId lease, long revision) {
         return await().atMost(FlareProcess.DEADLINE)
                 .pollDelay(Duration.ZERO)
                 .ignoreExceptions()
-                .until(call, unused -> true);
+                .until(call, _ -> true);
     }
 }

@@ -99,7 +99,7 @@ final class SecuredCluster implements AutoCloseable {
         String address = api == Api.ETCD ? etcdAddress(node) : node.spec().address();
         return channels.computeIfAbsent(
                 user + "@" + address,
-                unused ->
+                _ ->
                         Grpc.newChannelBuilder(address, identity(user).channelCredentials())
                                 .maxInboundMessageSize(Integer.MAX_VALUE)
                                 .build());

@@ -89,7 +89,7 @@ final class StoredSchemas {
         found.put(
                 message.getFullName(),
                 message.getFields().stream()
-                        .sorted(Comparator.comparing(FieldDescriptor::getNumber))
+                        .sorted(Comparator.comparingInt(FieldDescriptor::getNumber))
                         .map(StoredSchemas::describe)
                         .collect(Collectors.joining(", ")));
         for (FieldDescriptor field : message.getFields()) {

@@ -123,7 +123,7 @@ record Convergence(SimulatedCluster cluster) {
                                         () -> false,
                                         Runnable::run)
                                 .join();
-                RegionChecksum first = checksums.computeIfAbsent(replica.id(), unused -> own);
+                RegionChecksum first = checksums.computeIfAbsent(replica.id(), _ -> own);
                 ownedKeys += own.casKeys();
                 if (!own.equals(first)) {
                     cluster.world.fail(

@@ -220,7 +220,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                         complete(reserve("z", 1, -1, false));
                         CompletableFuture<?> write = commit(keys);
                         for (int i = 0; i < 100; i++) {
-                            var unused = reserve("z", 1, -1, false);
+                            var _ = reserve("z", 1, -1, false);
                             cluster.world.run(SECOND / 10);
                             if (write.isDone()) {
                                 write = commit(keys);
@@ -241,7 +241,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     var commit = commitOnce(leaderOf("a"), "a", "x", "y", "z");
                     for (String key : "y z x y z".split(" ")) {
                         cluster.world.run(SECOND);
-                        var unused = reserve(key, 1, 1_500, false);
+                        var _ = reserve(key, 1, 1_500, false);
                     }
                     assertThat(commit).isCompleted();
                 });
@@ -410,7 +410,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                 () -> {
                     createRegions("a");
                     for (int id = 1; id <= 3; id++) {
-                        var unused = reserveForUpdate("a", id, 4_000);
+                        var _ = reserveForUpdate("a", id, 4_000);
                     }
                     var request =
                             CasGetRequest.newBuilder()
@@ -455,7 +455,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     complete(reserveForUpdate("a", 1, -1));
                     var put = plainPut("a");
                     for (int i = 0; i < 55; i++) {
-                        var unused = reserveForUpdate("a", 1, -1);
+                        var _ = reserveForUpdate("a", 1, -1);
                     }
                     // The simulated client drops a response that arrives between two attempts.
                     assertThat(cluster.store(1).node().engine().getVersioned(Bytes.utf8("a")))
@@ -566,7 +566,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                                 new ExpiryChange.After(
                                         i < 2 ? 1_000 : 700 * i); // in three log entries
                         var put = new Command.CasPut(Bytes.utf8(keys.get(i)), Bytes.EMPTY, ttl);
-                        var unused = leaderOf("a").propose(new RaftCommand.Write(put));
+                        var _ = leaderOf("a").propose(new RaftCommand.Write(put));
                     }
                     complete(reserveForUpdate("a", 1, 5_000));
                     complete(reserveForUpdate("c", 2, 5_000));
@@ -691,7 +691,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                         request.getContextBuilder()
                                 .setRegionId(leader.id().value())
                                 .setRegionEpoch(leader.descriptor().getEpoch());
-                        var unused =
+                        var _ =
                                 cluster.storeOf(leader)
                                         .node()
                                         .handler()

@@ -66,14 +66,14 @@ final class SimulatedCounters extends SimulatedWorkload {
     }
 
     private List<Addition> additionsOf(String key) {
-        return additions.computeIfAbsent(key, unused -> new ArrayList<>());
+        return additions.computeIfAbsent(key, _ -> new ArrayList<>());
     }
 
     private CompletableFuture<?> incrementText(SimulatedClient client) {
         String key = world.pick(LETTERS) + "/text";
         var put = CasPutRequest.newBuilder().setKey(utf8(key)).setValue(utf8("text")).build();
         return send(client, KvMethod.CAS_PUT, put, key)
-                .thenCompose(unused -> commit(client, new TreeMap<>(Map.of(key, 1L)), true));
+                .thenCompose(_ -> commit(client, new TreeMap<>(Map.of(key, 1L)), true));
     }
 
     private CompletableFuture<?> clearExpiry(SimulatedClient client) {

@@ -55,7 +55,7 @@ class SimulatedReconcilerTest extends SimulatedScenario {
         StoreAdminClient failing =
                 Reflection.newProxy(
                         StoreAdminClient.class,
-                        (unused, _, _) -> {
+                        (_, _, _) -> {
                             throw bug;
                         });
         ReplicaFlusher flusher = node.rangeChanges().flusher();
@@ -65,10 +65,10 @@ class SimulatedReconcilerTest extends SimulatedScenario {
                         flusher.regions(),
                         node.membershipVerifier(),
                         failing,
-                        unused -> Optional.empty());
+                        _ -> Optional.empty());
         new RangeChangeCoordinator(
                         new ChangeContext(flusher.loop(), failing, Duration.ofSeconds(1)),
-                        (parent, unused) -> parent,
+                        (parent, _) -> parent,
                         flusher,
                         reconciler)
                 .start();

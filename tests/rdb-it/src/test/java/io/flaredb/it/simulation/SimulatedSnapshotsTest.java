@@ -58,7 +58,7 @@ class SimulatedSnapshotsTest extends SimulatedScenario {
                 3,
                 () -> {
                     createRegions("a", "z");
-                    cluster.observe((unused, transition) -> {
+                    cluster.observe((_, transition) -> {
                         if (transition.state().name().equals("PREPARING")) {
                             cluster.store(1).process().stall("control", SECOND);
                         }

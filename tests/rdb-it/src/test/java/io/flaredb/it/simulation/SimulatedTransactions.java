@@ -80,7 +80,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                     key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
-                .thenCompose(unused -> {
+                .thenCompose(_ -> {
                     Attempt attempt = new Attempt();
                     attempt.request.setPriority(context.getPriority().getTimestamp());
                     reads.forEach((key, read) -> attempt.add(key, read.join()));
@@ -156,7 +156,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                     .setEndKey(utf8(end))
                                     .build();
                     return readAt(client, keys, opened.getTimestamp(), startNanos)
-                            .thenCompose(unused ->
+                            .thenCompose(_ ->
                                     send(
                                             client,
                                             world.chance(0.2)
@@ -180,7 +180,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                                         reads.add(
                                                                 toRead(key, response.getValue()))))
                                 .toArray(CompletableFuture<?>[]::new))
-                .whenComplete((unused, _) ->
+                .whenComplete((_, _) ->
                         history.add(
                                 new ListTransaction(
                                         "snapshot" + history.size(),
@@ -229,7 +229,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                 .addAllOperations(request.getOperationsList())
                                 .build();
                 return send(client, KvMethod.CAS_BATCH, batch, anchor)
-                        .whenComplete((response, unused) ->
+                        .whenComplete((response, _) ->
                                 end(
                                         response == null
                                                 ? Status.UNKNOWN
@@ -241,7 +241,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                             KvMethod.COMMIT,
                             request.setScanDigest(digest.value()).build(),
                             anchor)
-                    .whenComplete((response, unused) -> {
+                    .whenComplete((response, _) -> {
                         if (response == null) {
                             end(Status.UNKNOWN, 0);
                         } else {

@@ -87,7 +87,7 @@ abstract class SimulatedWorkload {
 
     private CompletableFuture<?> track(CompletableFuture<?> operation) {
         active++;
-        return operation.handle((unused, failure) -> {
+        return operation.handle((_, failure) -> {
             if (failure != null && !(Futures.unwrap(failure) instanceof UnavailableException)) {
                 world.fail("an operation failed unexpectedly", failure);
             }
@@ -129,7 +129,7 @@ abstract class SimulatedWorkload {
         for (String key : usedKeys) {
             track(
                     read(client, key)
-                            .exceptionally(unused -> {
+                            .exceptionally(_ -> {
                                 throw new AssertionError(key + " cannot be read without faults");
                             }));
         }

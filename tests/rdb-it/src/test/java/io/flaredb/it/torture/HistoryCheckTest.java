@@ -63,7 +63,7 @@ class HistoryCheckTest {
                 new RawRegister(),
                 HistoryFile.raw(),
                 history,
-                (key, operations, unused) -> {},
+                (key, operations, _) -> {},
                 NO_TIME,
                 retryLimits,
                 problems,

@@ -41,7 +41,7 @@ final class LoadPeriod {
 
     private void run(StopAction action) {
         try {
-            var unused = endedEarly.await(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
+            var _ = endedEarly.await(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
             action.stop();
         } catch (InterruptedException | RuntimeException | Error e) {
             problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, "cannot stop a workload: " + e);

@@ -66,7 +66,7 @@ final class DependencyGraph {
                     .ifPresent(time ->
                             link(
                                     node(transaction),
-                                    points.computeIfAbsent(time, unused -> new Node(null)),
+                                    points.computeIfAbsent(time, _ -> new Node(null)),
                                     reason));
         }
         BiConsumer<Long, Node> follow =

@@ -74,7 +74,7 @@ public final class ListAppendChecker {
             ListTransaction reader = committed.get(i);
             for (Read read : reader.operations(Read.class)) {
                 readsByKey
-                        .computeIfAbsent(read.key(), unused -> new ArrayList<>())
+                        .computeIfAbsent(read.key(), _ -> new ArrayList<>())
                         .add(new Observation(reader, read.elements()));
                 for (int element : read.elements()) {
                     Append append = new Append(read.key(), element);

@@ -58,8 +58,7 @@ record PlainCasRegister(long highestVersion)
                     key.version() == 0
                             ? creates(key, value)
                             : List.of(swapped(key.version() + 1, value));
-            case Input.RangeDelete unused ->
-                    only(new Key(0, "", key.highest()), new Output.Swapped(0));
+            case Input.RangeDelete _ -> only(new Key(0, "", key.highest()), new Output.Swapped(0));
         };
     }
 

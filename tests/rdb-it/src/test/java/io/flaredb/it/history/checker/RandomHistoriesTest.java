@@ -67,7 +67,7 @@ class RandomHistoriesTest {
                 new RawRegister(),
                 new PlainRawRegister(),
                 new PlainRawRegister(),
-                unused -> rawInput(),
+                _ -> rawInput(),
                 RandomHistoriesTest::changeRaw);
     }
 

@@ -52,7 +52,7 @@ final class VisitedStates<S> {
         long[] used = unknown.toLongArray();
         List<long[]> before =
                 unknownsByPoint.computeIfAbsent(
-                        new Point<>(prefix, beyond, state), unused -> new ArrayList<>(1));
+                        new Point<>(prefix, beyond, state), _ -> new ArrayList<>(1));
         for (long[] each : before) {
             if (isSubset(each, used)) {
                 return false;

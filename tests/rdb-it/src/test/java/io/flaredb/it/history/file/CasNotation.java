@@ -18,7 +18,7 @@ final class CasNotation implements Notation<Input, Output> {
                     List.of("put", word(expected), Notation.word(value));
             case Input.Delete(long expected) -> List.of("delete", word(expected));
             case Input.Overwrite(String value) -> List.of("overwrite", Notation.word(value));
-            case Input.RangeDelete unused -> List.of("range-delete");
+            case Input.RangeDelete _ -> List.of("range-delete");
         };
     }
 

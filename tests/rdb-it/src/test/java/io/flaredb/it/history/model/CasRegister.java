@@ -92,7 +92,7 @@ public final class CasRegister
                     output instanceof Output.Swapped(long version)
                             ? present(overwrite(state, value), version, value)
                             : Optional.empty();
-            case Input.RangeDelete unused ->
+            case Input.RangeDelete _ ->
                     output.equals(new Output.Swapped(0))
                             ? Optional.of(rangeDelete(state))
                             : Optional.empty();
@@ -179,7 +179,7 @@ public final class CasRegister
             case Input.Delete(long expected) ->
                     expected == 0 ? Optional.empty() : delete(state, expected);
             case Input.Overwrite(String value) -> Optional.of(overwrite(state, value));
-            case Input.RangeDelete unused -> Optional.of(rangeDelete(state));
+            case Input.RangeDelete _ -> Optional.of(rangeDelete(state));
         };
     }
 
@@ -201,8 +201,8 @@ public final class CasRegister
             case Input.Get get -> false;
             case Input.Put put -> isAhead(state, put.expectedVersion());
             case Input.Delete delete -> isAhead(state, delete.expectedVersion());
-            case Input.Overwrite unused -> true;
-            case Input.RangeDelete unused -> true;
+            case Input.Overwrite _ -> true;
+            case Input.RangeDelete _ -> true;
         };
     }
 
@@ -226,11 +226,11 @@ public final class CasRegister
                     "unobserved create";
             case Input.Overwrite(String value) when isUnobserved(value, outputs) ->
                     "unobserved overwrite";
-            case Input.Put unused -> input;
-            case Input.Overwrite unused -> input;
-            case Input.Get unused -> input;
-            case Input.Delete unused -> input;
-            case Input.RangeDelete unused -> input;
+            case Input.Put _ -> input;
+            case Input.Overwrite _ -> input;
+            case Input.Get _ -> input;
+            case Input.Delete _ -> input;
+            case Input.RangeDelete _ -> input;
         };
     }
 

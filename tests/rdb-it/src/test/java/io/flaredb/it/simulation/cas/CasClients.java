@@ -88,7 +88,7 @@ public final class CasClients {
                 Stream.generate(() ->
                                 world.pick(operations)
                                         .run(client)
-                                        .whenComplete((unused, failure) -> checkFailure(failure)))
+                                        .whenComplete((_, failure) -> checkFailure(failure)))
                         .limit(world.between(1, maxBurst))
                         .toArray(CompletableFuture<?>[]::new));
     }
@@ -122,15 +122,15 @@ public final class CasClients {
                                         detach(revoke(client, lease));
                                     }
                                 }))
-                .thenCompose(unused -> delay(world.between(5 * MILLISECOND, 50 * MILLISECOND)))
-                .thenCompose(unused -> useLeases(client, count - 1));
+                .thenCompose(_ -> delay(world.between(5 * MILLISECOND, 50 * MILLISECOND)))
+                .thenCompose(_ -> useLeases(client, count - 1));
     }
 
     private CompletableFuture<?> revoke(SimulatedClient client, LeaseHistory lease) {
         return race(
                 client,
                 lease,
-                unused ->
+                _ ->
                         leases.revoke(client, lease)
                                 .thenCompose(_ ->
                                         audit(
@@ -153,7 +153,7 @@ public final class CasClients {
                                     race(
                                             client,
                                             lease,
-                                            unused ->
+                                            _ ->
                                                     leases.renew(client, List.of(lease))
                                                             .thenCompose(_ ->
                                                                     leases.read(
@@ -181,8 +181,7 @@ public final class CasClients {
         }
         List<KeyHistory> attached = keysOf(lease);
         process.after(4 * spreadNanos, () -> detach(writer.readAll(client, attached)));
-        return delay(world.random().nextLong(spreadNanos))
-                .thenCompose(unused -> operation.run(client));
+        return delay(world.random().nextLong(spreadNanos)).thenCompose(_ -> operation.run(client));
     }
 
     /** Reads the keys that a revoked lease may have, repeatedly while a write may be in flight. */
@@ -203,7 +202,7 @@ public final class CasClients {
 
     /** Lets an operation continue without a client that waits for it. */
     private void detach(CompletableFuture<?> operation) {
-        operation.whenComplete((unused, failure) -> checkFailure(failure));
+        operation.whenComplete((_, failure) -> checkFailure(failure));
     }
 
     private CompletableFuture<Void> delay(long nanos) {
@@ -258,8 +257,7 @@ public final class CasClients {
                         world.fail(FINISH_SECONDS + " s after the recovery, " + pending);
                     }
                     return delay(SECOND)
-                            .thenCompose(
-                                    unused -> await(findPending, endNanos).thenApply(_ -> null));
+                            .thenCompose(_ -> await(findPending, endNanos).thenApply(_ -> null));
                 });
     }
 }

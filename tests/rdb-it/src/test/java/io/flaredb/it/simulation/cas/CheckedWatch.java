@@ -164,7 +164,7 @@ final class CheckedWatch {
                             + "@"
                             + change.version();
             case WatchEvent.Resync resync -> "Resync " + describe(resync.range());
-            case WatchEvent.Synced unused -> "Synced";
+            case WatchEvent.Synced _ -> "Synced";
         };
     }
 
@@ -186,7 +186,7 @@ final class CheckedWatch {
         Session(WatchOptions options) {
             watcher = client.newWatcher(range, options, RegionContext.getDefaultInstance(), this);
             watcher.start(Deadline.after(Duration.ofSeconds(10)))
-                    .whenComplete((unused, failure) -> onStarted(failure));
+                    .whenComplete((_, failure) -> onStarted(failure));
         }
 
         private void onStarted(@Nullable Throwable failure) {

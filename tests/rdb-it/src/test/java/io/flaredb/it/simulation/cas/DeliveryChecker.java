@@ -48,9 +48,9 @@ final class DeliveryChecker {
 
     static Kind kindOf(WatchEvent.Change event) {
         return switch (event) {
-            case WatchEvent.Put unused -> Kind.PUT;
-            case WatchEvent.Delete unused -> Kind.DELETE;
-            case WatchEvent.Expire unused -> Kind.EXPIRE;
+            case WatchEvent.Put _ -> Kind.PUT;
+            case WatchEvent.Delete _ -> Kind.DELETE;
+            case WatchEvent.Expire _ -> Kind.EXPIRE;
         };
     }
 
@@ -68,7 +68,7 @@ final class DeliveryChecker {
                     coveredNanos = Long.MAX_VALUE;
                 }
             }
-            case WatchEvent.Synced unused -> {
+            case WatchEvent.Synced _ -> {
                 if (isScanning()) {
                     coveredNanos = nanos;
                     checkStateIsComplete();

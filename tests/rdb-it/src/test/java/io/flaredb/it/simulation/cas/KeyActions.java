@@ -220,7 +220,7 @@ final class KeyActions {
                                                         response.hasTimestamp(),
                                                         response.hasLeaseEnded(),
                                                         List.of()))
-                                .thenCompose(unused ->
+                                .thenCompose(_ ->
                                         readAll(
                                                 client,
                                                 writes.stream().map(write -> write.key).toList())));
@@ -246,14 +246,14 @@ final class KeyActions {
                 KvMethod.CAS_DELETE_RANGE,
                 request,
                 writes,
-                unused -> new Outcome(true, false, List.of()));
+                _ -> new Outcome(true, false, List.of()));
     }
 
     CompletableFuture<List<@Nullable Write>> readAll(
             SimulatedClient client, List<KeyHistory> chosen) {
         var reads = chosen.stream().map(key -> read(client, key)).toList();
         return CompletableFuture.allOf(reads.toArray(CompletableFuture<?>[]::new))
-                .thenApply(unused -> reads.stream().map(CompletableFuture::join).toList());
+                .thenApply(_ -> reads.stream().map(CompletableFuture::join).toList());
     }
 
     /** Returns conditional or unconditional writes of a few keys, in key order. */
@@ -389,7 +389,7 @@ final class KeyActions {
         writesInFlight++;
         sender.execute(method, request, first, WRITE_TIMEOUT_NANOS)
                 .thenAccept(response -> record(writes, toOutcome.apply(response)))
-                .whenComplete((unused, failure) -> {
+                .whenComplete((_, failure) -> {
                     if (failure != null) {
                         world.fail(writes + " failed", failure);
                     }

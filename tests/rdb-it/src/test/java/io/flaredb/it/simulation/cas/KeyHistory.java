@@ -164,7 +164,7 @@ final class KeyHistory {
     }
 
     private Change add(Change change) {
-        Change first = changes.computeIfAbsent(change.order(), unused -> change);
+        Change first = changes.computeIfAbsent(change.order(), _ -> change);
         if (first.kind() != change.kind() || first.put() != change.put()) {
             fail("has both the " + first + " and the " + change);
         }

@@ -194,7 +194,7 @@ final class LeaseActions {
         List<LeaseHistory> granted = List.copyOf(leases);
         Map<Bytes, LeaseStatus> statuses = new TreeMap<>();
         return list(client, KeyRange.ALL, statuses)
-                .thenApply(unused -> {
+                .thenApply(_ -> {
                     granted.forEach(lease ->
                             lease.onStatus(
                                     sentNanos,

@@ -123,7 +123,7 @@ public final class WatchClients {
         open.forEach(CheckedWatch::quiesce);
         long endNanos = world.nowNanos() + 8 * SECOND;
         return writers.awaitExpiry(client)
-                .thenCompose(unused ->
+                .thenCompose(_ ->
                         writers.await(() ->
                                 writers.readAll(client)
                                         .thenApply((List<@Nullable Write> current) ->

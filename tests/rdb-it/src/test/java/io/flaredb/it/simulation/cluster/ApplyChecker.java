@@ -60,7 +60,7 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
     private void count(Object result) {
         switch (result) {
             case ApplyResult.Batch(var parts) -> parts.forEach(this::count);
-            case ApplyResult.Completed(DedupResult.Duplicate unused) ->
+            case ApplyResult.Completed(DedupResult.Duplicate _) ->
                     world.reached("entry deduplicated");
             case ApplyResult.WrongRange() -> world.reached("entry has an old epoch");
             case ApplyResult.Blocked blocked -> world.reached("entry blocked");

@@ -24,7 +24,7 @@ final class DecisionChecker {
     void onRequest(Object request) {
         if (request instanceof TxnFinishRequest finish) {
             ByteString id = finish.getTransactionId();
-            if (commits.computeIfAbsent(id, unused -> finish.getCommit()) != finish.getCommit()) {
+            if (commits.computeIfAbsent(id, _ -> finish.getCommit()) != finish.getCommit()) {
                 world.fail(
                         "transaction "
                                 + HexFormat.of().formatHex(id.toByteArray())

@@ -108,7 +108,7 @@ public final class SimulatedClient implements ClusterClient {
                                 route(key)
                                         .thenCompose(
                                                 route -> attempt(method, identified, route, range)))
-                .whenComplete((unused, _) -> inFlight.remove(id.getSequence()));
+                .whenComplete((_, _) -> inFlight.remove(id.getSequence()));
     }
 
     private RequestId nextId() {
@@ -155,7 +155,7 @@ public final class SimulatedClient implements ClusterClient {
                                 accepts.getAsBoolean()
                                         ? node.handler().executeAsNode(method, routed)
                                         : new CompletableFuture<R>())
-                .whenComplete((unused, failure) -> {
+                .whenComplete((_, failure) -> {
                     if (failure != null) {
                         onFailure(route, Futures.unwrap(failure));
                     }
@@ -316,7 +316,7 @@ public final class SimulatedClient implements ClusterClient {
                         response.completeExceptionally(new TimeoutException("no response"));
                     }
                 });
-        return response.whenComplete((unused, failure) -> world.checkExpected(failure));
+        return response.whenComplete((_, failure) -> world.checkExpected(failure));
     }
 
     @Override
@@ -396,7 +396,7 @@ public final class SimulatedClient implements ClusterClient {
             } else {
                 sendLocally(local);
             }
-            return result.whenComplete((unused, _) -> inFlight.remove(id.getSequence()));
+            return result.whenComplete((_, _) -> inFlight.remove(id.getSequence()));
         }
 
         private void giveUp() {
@@ -454,7 +454,7 @@ public final class SimulatedClient implements ClusterClient {
                             : route;
             AtomicBoolean hasArrived = new AtomicBoolean();
             return call(method, request, target, () -> !hasArrived.getAndSet(true))
-                    .whenComplete((unused, failure) -> {
+                    .whenComplete((_, failure) -> {
                         if (failure != null && Futures.unwrap(failure) instanceof RegionException) {
                             unrejectedAttempts--;
                         }

@@ -41,7 +41,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final WatchLimits watchLimits;
     double routeEvictionProbability;
     long transitions;
-    BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, _) -> {};
+    BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (_, _) -> {};
 
     /**
      * Starts a cluster.

@@ -61,7 +61,7 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
                 cluster.pd.process(),
                 () -> {
                     try {
-                        var unused = request.apply(cluster.pd.driver());
+                        var _ = request.apply(cluster.pd.driver());
                     } catch (PlacementDriverException e) {
                         cluster.pd.process().trace("rejects a late request: " + e.getMessage());
                     }

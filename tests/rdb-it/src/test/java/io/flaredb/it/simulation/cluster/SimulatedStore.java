@@ -81,7 +81,7 @@ public final class SimulatedStore {
 
     private void join() {
         StoreTransport.Factory transport =
-                (unused, _) ->
+                (_, _) ->
                         new StoreTransport(
                                 new SimulatedHost(cluster.raft, process, node.engine(), id),
                                 new SimulatedAdminClient(cluster, process, id));

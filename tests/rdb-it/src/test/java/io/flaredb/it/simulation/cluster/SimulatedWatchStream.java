@@ -86,7 +86,7 @@ final class SimulatedWatchStream implements RegionStream, WatchSink<WatchRegionR
                         stream.cancel();
                     }
                 })
-                .thenApply(unused -> stream);
+                .thenApply(_ -> stream);
     }
 
     private void toServer(Runnable message) {

@@ -60,7 +60,7 @@ public final class SimulatedWatchers implements WatchTransport {
                 Proxy.newProxyInstance(
                         Backend.class.getClassLoader(),
                         new Class<?>[] {Backend.class},
-                        (unused, method, _) ->
+                        (_, method, _) ->
                                 switch (method.getName()) {
                                     case "kv" -> new SimulatedSender(client);
                                     case "clusterId" -> CompletableFuture.completedFuture(1L);
@@ -102,7 +102,7 @@ public final class SimulatedWatchers implements WatchTransport {
                                     region,
                                     request.apply(region),
                                     error -> client.onFailure(route, error))
-                            .whenComplete((unused, failure) -> {
+                            .whenComplete((_, failure) -> {
                                 if (failure != null) {
                                     client.onFailure(route, new TimeoutException("no stream"));
                                 }

@@ -125,7 +125,7 @@ abstract class RaftContract extends RaftContractSteps {
         long before = log(1).lastIndex();
         long[] lastIndexes = {before + onPeer2, before + onPeer3, before + onPeer4};
         IntStream.range(0, 3).forEach(i -> driver.acceptEntriesThrough(i + 2, lastIndexes[i]));
-        var unused = adds ? group(1).addPeer(peer(4)) : group(1).removePeer(peer(4));
+        var _ = adds ? group(1).addPeer(peer(4)) : group(1).removePeer(peer(4));
         driver.await(() ->
                 IntStream.range(0, 3).allMatch(i -> log(i + 2).lastIndex() == lastIndexes[i]));
         driver.setIsolated(1, true);
@@ -294,7 +294,7 @@ abstract class RaftContract extends RaftContractSteps {
         driver.whileApplyStalls(
                 1,
                 () -> {
-                    var unused = group(1).transferLeadership(peer(2));
+                    var _ = group(1).transferLeadership(peer(2));
 
                     assertBusy(propose(1, "a"), RejectionReason.LEADER_TRANSFER);
                     assertBusy(
@@ -447,7 +447,7 @@ abstract class RaftContract extends RaftContractSteps {
         startGroup(2);
         driver.acceptEntriesThrough(2, log(2).lastIndex() + 1);
 
-        var unused = group(1).removePeer(peer(1));
+        var _ = group(1).removePeer(peer(1));
         driver.await(() -> group(1).members().equals(members(2)));
 
         assertFails(group(1).readIndex(Consistency.LEASE), NotLeaderException.class);
@@ -539,7 +539,7 @@ abstract class RaftContract extends RaftContractSteps {
                 () -> {
                     CompletableFuture<Long> committed = propose(1, "a");
                     driver.await(() -> machine(2).has("a"));
-                    var unused = group(1).transferLeadership(peer(2));
+                    var _ = group(1).transferLeadership(peer(2));
                     driver.await(() -> storedTerm(1) > term);
 
                     assertFails(committed, RaftOutcomeUnknownException.class);

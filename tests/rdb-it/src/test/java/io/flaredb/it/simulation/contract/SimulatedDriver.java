@@ -32,7 +32,7 @@ final class SimulatedDriver implements RaftDriver {
     SimulatedDriver(World world, RaftSettings settings) {
         this.world = world;
         var network = new SimulatedNetwork(world);
-        var unused =
+        var _ =
                 network.block(
                         (from, to) -> isolatedHosts.contains(from) || isolatedHosts.contains(to));
         this.shared =
@@ -42,7 +42,7 @@ final class SimulatedDriver implements RaftDriver {
     @Override
     public StorageEngine engine(long store) {
         return engines.computeIfAbsent(
-                store, unused -> StorageEngine.open(world.newDirectory(), STORAGE));
+                store, _ -> StorageEngine.open(world.newDirectory(), STORAGE));
     }
 
     @Override

@@ -84,11 +84,9 @@ final class AuthClients {
         root.write(EtcdPort.CHANGE_POLICY, change.build())
                 .thenRun(() -> {
                     setup.removeIf(each -> each == change);
-                    var unused =
-                            CompletableFuture.allOf(
-                                    root.write(KVGrpc.getPutMethod(), generator.put()),
-                                    sendRequest(),
-                                    sendRequest());
+                    var _ = root.write(KVGrpc.getPutMethod(), generator.put());
+                    var _ = sendRequest();
+                    var _ = sendRequest();
                     watch();
                 });
     }

@@ -48,7 +48,7 @@ public final class EtcdClients {
         model = new EtcdModel(world);
         var stateMachine =
                 new ObservedStateMachine(cluster, model, keys.size(), this::onPendingWrite);
-        ExtensionExecutors.INTERCEPTOR.set(unused -> stateMachine);
+        ExtensionExecutors.INTERCEPTOR.set(_ -> stateMachine);
         endpoints = new EtcdEndpoints(cluster);
         boolean usesLeases = world.chance(0.6);
         generator = new EtcdRequestGenerator(world, model, keys, usesLeases);
@@ -141,7 +141,7 @@ public final class EtcdClients {
                             - 5 * MILLISECOND,
                     () -> {
                         if (!stopped && lease.promisedUntilNanos() == promised) {
-                            var unused =
+                            var _ =
                                     world.chance(0.7)
                                             ? requests.keepAlive(List.of(id))
                                             : sendRequests();
@@ -192,7 +192,7 @@ public final class EtcdClients {
                                 .toArray(CompletableFuture<?>[]::new))
                 .whenComplete((_, _) -> {
                     endpoints.process.after(20 * MILLISECOND, () -> isWritingHugeValues = false);
-                    var unused =
+                    var _ =
                             CompletableFuture.allOf(
                                     requests.range(generator.rangeOfAll()),
                                     requests.write(
@@ -237,7 +237,7 @@ public final class EtcdClients {
         return endpoints
                 .process
                 .completeOnTimeout(new CompletableFuture<>(), true, delay)
-                .thenCompose(unused ->
+                .thenCompose(_ ->
                         isWritingHugeValues
                                 ? CompletableFuture.completedFuture(null)
                                 : world.pick(operations).get().thenAccept(_ -> {}));

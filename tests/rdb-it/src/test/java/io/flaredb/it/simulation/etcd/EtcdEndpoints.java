@@ -52,7 +52,7 @@ final class EtcdEndpoints {
                 .filter(SimulatedStore::isUp)
                 .forEach(store ->
                         ports.computeIfAbsent(
-                                store.id(), unused -> new EtcdPort(cluster, store, retention)));
+                                store.id(), _ -> new EtcdPort(cluster, store, retention)));
         return List.copyOf(ports.values());
     }
 
@@ -61,7 +61,7 @@ final class EtcdEndpoints {
         List<EtcdPort> open = open();
         return open.isEmpty()
                 ? process.completeOnTimeout(new CompletableFuture<>(), true, Duration.ofSeconds(1))
-                        .thenCompose(unused -> choose())
+                        .thenCompose(_ -> choose())
                 : CompletableFuture.completedFuture(cluster.world.pick(open));
     }
 

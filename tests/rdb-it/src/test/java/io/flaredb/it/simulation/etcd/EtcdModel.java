@@ -203,7 +203,7 @@ final class EtcdModel {
 
     private void autoCompact(Retention retention, long chosen) {
         if (chosen <= state.revision() - retention.getRevisions()) {
-            var unused = compact(chosen);
+            var _ = compact(chosen);
         }
     }
 

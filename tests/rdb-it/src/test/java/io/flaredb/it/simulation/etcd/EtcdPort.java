@@ -143,7 +143,7 @@ final class EtcdPort {
             KeySpaceClient keySpace, PolicyChange change, RequestContext context) {
         return keySpace.execute(
                         KeySpaceRequest.newBuilder().setPolicyChange(change).build(), context)
-                .handle((unused, error) -> {
+                .handle((_, error) -> {
                     if (error != null
                             && ALREADY_CHANGED.stream().noneMatch(each -> each.isCauseOf(error))) {
                         throw new CompletionException(Futures.unwrap(error));
@@ -177,7 +177,7 @@ final class EtcdPort {
 
     private void isolate() {
         node.isolate(NAMESPACE, Deadline.after(Duration.ofSeconds(10)))
-                .exceptionally(unused -> {
+                .exceptionally(_ -> {
                     process.after(SECOND / 2, this::isolate);
                     return null;
                 });

@@ -47,7 +47,7 @@ record ModelState(
     /** Adds a lease, or with null removes one. */
     ModelState withLease(long id, @Nullable ModelLease lease) {
         SortedMap<Long, ModelLease> changed = new TreeMap<>(leases);
-        changed.compute(id, (unused, _) -> lease);
+        changed.compute(id, (_, _) -> lease);
         return new ModelState(current, compactRevision, changed, undecided, policy);
     }
 }

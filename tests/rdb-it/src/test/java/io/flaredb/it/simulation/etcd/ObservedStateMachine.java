@@ -139,7 +139,7 @@ final class ObservedStateMachine implements StateMachineExtension {
                 if (!statesAfter.containsKey(position)) {
                     onFirstExecution(batch, command, result);
                 }
-                int states = statesAfter.computeIfAbsent(position, unused -> model.stateCount());
+                int states = statesAfter.computeIfAbsent(position, _ -> model.stateCount());
                 runningStore().forEach(store -> statesByStore.merge(store, states, Math::max));
                 return result;
             }

@@ -309,7 +309,7 @@ final class RequestClient {
                                     })
                             .thenCombine(
                                     call.closed(),
-                                    (unused, status) -> {
+                                    (_, status) -> {
                                         if (EtcdEndpoints.isTransient(Reply.of(status))) {
                                             throw new UnavailableException(status.toString());
                                         }
@@ -375,7 +375,7 @@ final class RequestClient {
         return sender.denial(
                 state,
                 switch (execution.request()) {
-                    case LeaseGrantRequest unused -> false;
+                    case LeaseGrantRequest _ -> false;
                     case LeaseRevokeRequest revocation ->
                             !state.current().keysOfLease(revocation.getID()).isEmpty();
                     default -> true;

@@ -135,7 +135,7 @@ public final class Nemesis {
         if (world.chance(0.7)) {
             SimulatedStore lost =
                     focus.leader()
-                            .filter(unused -> world.chance(0.7))
+                            .filter(_ -> world.chance(0.7))
                             .map(cluster::storeOf)
                             .orElseGet(() -> world.pick(cluster.stores));
             world.trace(

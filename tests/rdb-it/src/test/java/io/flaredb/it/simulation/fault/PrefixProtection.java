@@ -24,7 +24,7 @@ final class PrefixProtection {
     PrefixProtection(SimulatedCluster cluster) {
         this.cluster = cluster;
         this.world = cluster.world;
-        cluster.observe((unused, _) -> check());
+        cluster.observe((_, _) -> check());
     }
 
     /** Usually lifts an earlier protection of the key's first byte, and soon requests a new one. */

@@ -58,9 +58,7 @@ final class SimulatedOperator {
         this.paused =
                 world.chance(0.7)
                         ? List.of(SchedulerKind.values())
-                        : Stream.of(SchedulerKind.values())
-                                .filter(unused -> world.chance(0.2))
-                                .toList();
+                        : Stream.of(SchedulerKind.values()).filter(_ -> world.chance(0.2)).toList();
         this.maxRegions = (int) world.between(4, 8);
         this.minPeers = world.random().nextInt(1, 4);
         this.maxPeers = world.random().nextInt(4, 7);
@@ -91,12 +89,12 @@ final class SimulatedOperator {
     CompletableFuture<?> issue(Command command, Focus focus) {
         long store = focus.pickStore().id();
         return switch (command) {
-            case SPLIT -> onLeader(focus, unused -> true, this::splitOrMerge);
+            case SPLIT -> onLeader(focus, _ -> true, this::splitOrMerge);
             case MERGE ->
                     onLeader(focus, each -> rightNeighborOf(each) != null, this::mergeAnywhere);
             case ADD_PEER -> addPeer(focus);
             case REMOVE_PEER -> removePeer(focus);
-            case RELOCATE -> onLeader(focus, unused -> true, leader -> relocate(leader, focus));
+            case RELOCATE -> onLeader(focus, _ -> true, leader -> relocate(leader, focus));
             case TRANSFER_LEADER ->
                     onLeader(
                             focus,
@@ -262,7 +260,7 @@ final class SimulatedOperator {
                 commands.isEmpty()
                         ? CompletableFuture.failedFuture(new TimeoutException("no leader"))
                         : world.pick(commands).get();
-        issued.whenComplete((unused, failure) ->
+        issued.whenComplete((_, failure) ->
                 world.after(
                         failure == null ? MILLISECOND : RETRY_NANOS,
                         () ->
@@ -300,7 +298,7 @@ final class SimulatedOperator {
         if (commands.isEmpty() && asOneRegion && leader.self().getStoreId() != layout.leader()) {
             commands.add(() -> transferLeader(leader, layout.leader()));
         }
-        return commands;
+        return List.copyOf(commands);
     }
 
     private CompletableFuture<?> addPeer(RegionPeer leader, long store) {

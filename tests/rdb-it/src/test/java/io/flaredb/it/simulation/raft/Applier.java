@@ -150,7 +150,7 @@ final class Applier<R> implements Executor {
     CompletableFuture<Long> awaitApplied(long index) {
         return index <= appliedIndex
                 ? CompletableFuture.completedFuture(index)
-                : reads.computeIfAbsent(index, unused -> new CompletableFuture<>());
+                : reads.computeIfAbsent(index, _ -> new CompletableFuture<>());
     }
 
     /** Fails even the committed proposals, if this thread has not started on them. */

@@ -48,7 +48,7 @@ final class Elections {
                         Proxy.newProxyInstance(
                                 Node.class.getClassLoader(),
                                 new Class<?>[] {Node.class, RaftServerService.class},
-                                (unused, method, arguments) -> invokeNode(method, arguments));
+                                (_, method, arguments) -> invokeNode(method, arguments));
     }
 
     void postpone() {

@@ -408,7 +408,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                 .exceptionally(failure -> {
                     throw switch (Futures.unwrap(failure)) {
                         case GroupBusyException busy -> busy;
-                        case TimeoutException unused -> new GroupBusyException("no response");
+                        case TimeoutException _ -> new GroupBusyException("no response");
                         default -> new NotLeaderException(state().leader());
                     };
                 });
@@ -473,7 +473,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public List<RaftPeer> voters() {
-        var unused = lead();
+        var _ = lead();
         return log.voters().current();
     }
 

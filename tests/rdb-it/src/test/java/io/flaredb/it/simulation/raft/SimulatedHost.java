@@ -139,7 +139,7 @@ public final class SimulatedHost implements RaftHost {
                                 .filter(group -> !group.isLogHeld())
                                 .map(SimulatedGroup::snapshot)
                                 .toArray(CompletableFuture<?>[]::new))
-                .handle((unused, _) -> !isHeld);
+                .handle((_, _) -> !isHeld);
     }
 
     @Override

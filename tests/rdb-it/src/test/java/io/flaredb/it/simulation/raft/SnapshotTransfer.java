@@ -55,7 +55,7 @@ final class SnapshotTransfer {
                 group.host.shared.settings().snapshotCount()
                         * (group.isLogHeld() ? MAX_HELD_LOG_FACTOR : 1);
         if (group.applier.appliedIndex - group.log.snapshot().index() >= threshold) {
-            var unused = group.snapshot();
+            var _ = group.snapshot();
         }
     }
 
@@ -76,7 +76,7 @@ final class SnapshotTransfer {
                             }
                         },
                         task -> group.process.after(FLUSH_DELAY_NANOS, task))
-                .whenComplete((unused, _) -> saving = false);
+                .whenComplete((_, _) -> saving = false);
     }
 
     private RaftRecord appliedPosition() {
@@ -94,7 +94,7 @@ final class SnapshotTransfer {
                 group.log.snapshot().index() >= minIndex
                         ? CompletableFuture.completedFuture(null)
                         : save();
-        return saved.thenApply(unused -> {
+        return saved.thenApply(_ -> {
             if (!group.isRunning()
                     || group.applier.machine.differingStoreIds().stream()
                             .anyMatch(id -> id != recoveringStoreId)
@@ -137,7 +137,7 @@ final class SnapshotTransfer {
                         group.process)
                 .thenApply(this::check)
                 .thenApplyAsync(this::check, download)
-                .whenComplete((unused, failure) -> world.checkExpected(failure));
+                .whenComplete((_, failure) -> world.checkExpected(failure));
     }
 
     /** The check can outlast the timeout of a call, so the call only starts it. */
@@ -181,7 +181,7 @@ final class SnapshotTransfer {
         }
         fetching = true;
         fetch(leader, position.index())
-                .whenComplete((export, unused) ->
+                .whenComplete((export, _) ->
                         group.applier.execute(() -> {
                             if (export != null
                                     && group.isRunning()
@@ -203,7 +203,7 @@ final class SnapshotTransfer {
                 Math.max(1, Math.max(group.log.snapshot().index(), group.log.firstIndex() - 1));
         fetch(world.pick(List.copyOf(peers)), minIndex)
                 .whenComplete(
-                        (export, unused) -> group.process.execute(() -> onRecoveryFetched(export)));
+                        (export, _) -> group.process.execute(() -> onRecoveryFetched(export)));
     }
 
     private void onRecoveryFetched(@Nullable Export export) {

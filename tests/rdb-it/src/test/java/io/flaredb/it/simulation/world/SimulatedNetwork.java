@@ -119,6 +119,6 @@ public final class SimulatedNetwork {
                     world.setCause(cause);
                     from.runStep(new Step.Kind(name, Step.Type.COMPLETION), task);
                 };
-        return response.whenCompleteAsync((unused, _) -> {}, completion);
+        return response.whenCompleteAsync((_, _) -> {}, completion);
     }
 }

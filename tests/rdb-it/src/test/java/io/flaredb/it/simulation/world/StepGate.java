@@ -13,7 +13,7 @@ public final class StepGate {
 
     private final World world;
     private final List<Hold> holds = new ArrayList<>();
-    private Consumer<Step> observer = unused -> {};
+    private Consumer<Step> observer = _ -> {};
 
     StepGate(World world) {
         this.world = world;

@@ -106,7 +106,7 @@ public final class World {
 
     /** Returns each item with a probability, and at least one. */
     public <T> List<T> pickAbout(double share, List<T> items) {
-        List<T> picked = items.stream().filter(unused -> chance(share)).toList();
+        List<T> picked = items.stream().filter(_ -> chance(share)).toList();
         return picked.isEmpty() ? List.of(pick(items)) : picked;
     }
 
@@ -227,15 +227,15 @@ public final class World {
     public void checkExpected(@Nullable Throwable failure) {
         switch (failure == null ? null : Throwables.getRootCause(failure)) {
             case null -> {}
-            case RegionException unused -> {}
-            case RaftFailure unused -> {}
-            case ChangeRejectedException unused -> {}
-            case ChangeFailedException unused -> {}
-            case IllegalArgumentException unused -> {}
-            case PdException unused -> {}
-            case PlacementDriverException unused -> {}
-            case FlareDbException unused -> {}
-            case TimeoutException unused -> {}
+            case RegionException _ -> {}
+            case RaftFailure _ -> {}
+            case ChangeRejectedException _ -> {}
+            case ChangeFailedException _ -> {}
+            case IllegalArgumentException _ -> {}
+            case PdException _ -> {}
+            case PlacementDriverException _ -> {}
+            case FlareDbException _ -> {}
+            case TimeoutException _ -> {}
             default -> fail("unexpected exception", Objects.requireNonNull(failure));
         }
     }

@@ -57,7 +57,7 @@ public final class ReplicaPlacement {
             List<Long> stores = region.peerStoreIds();
             if (stores.size() <= replicas || !stores.stream().allMatch(this::isRunning)) {
                 surplusSinceNanos.remove(region.id());
-            } else if (now - surplusSinceNanos.computeIfAbsent(region.id(), unused -> now)
+            } else if (now - surplusSinceNanos.computeIfAbsent(region.id(), _ -> now)
                     > MOVE_TIME.toNanos()) {
                 long leader = region.leaderStoreId().orElse(0);
                 operator.cluster()

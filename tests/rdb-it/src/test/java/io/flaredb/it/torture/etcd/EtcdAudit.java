@@ -151,7 +151,7 @@ final class EtcdAudit {
                 }
                 observedNanos.put(revision, nowNanos);
             }
-            changes.computeIfAbsent(revision, unused -> new ArrayList<>()).add(event);
+            changes.computeIfAbsent(revision, _ -> new ArrayList<>()).add(event);
         }
         highestRevision = Math.max(highestRevision, revision);
     }
@@ -218,11 +218,11 @@ final class EtcdAudit {
         if (write.guard != null && !holds(write.guard, state)) {
             report(Kind.VIOLATION, "revision %d ignores its comparison", revision);
         }
-        List<Event> expected = new ArrayList<>(List.of(put(revision, write.put, state)));
+        Event put = put(revision, write.put, state);
         if (write.deletedKey != null && state.containsKey(write.deletedKey)) {
-            expected.add(delete(revision, write.deletedKey, state));
+            return List.of(put, delete(revision, write.deletedKey, state));
         }
-        return expected;
+        return List.of(put);
     }
 
     private List<Event> endLease(long revision, long lease, Map<ByteString, KeyValue> state) {

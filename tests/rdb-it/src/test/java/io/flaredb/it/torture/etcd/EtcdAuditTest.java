@@ -153,7 +153,7 @@ class EtcdAuditTest {
     }
 
     private void assertFound(Kind kind) {
-        var unused = audit.check();
+        var _ = audit.check();
         assertThat(problems.count(kind)).as("%s", problems.all()).isEqualTo(1);
     }
 }

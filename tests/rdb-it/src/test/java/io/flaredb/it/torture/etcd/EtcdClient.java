@@ -238,7 +238,7 @@ final class EtcdClient {
             long ended = lease;
             lease = 0;
             audit.onRevoke(ended);
-            var unused =
+            var _ =
                     LeaseGrpc.newBlockingStub(node)
                             .withDeadlineAfter(TIMEOUT)
                             .leaseRevoke(LeaseRevokeRequest.newBuilder().setID(ended).build());

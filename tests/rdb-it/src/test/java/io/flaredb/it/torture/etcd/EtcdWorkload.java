@@ -102,7 +102,7 @@ public final class EtcdWorkload {
                         .setRevision(revision)
                         .setPhysical(random.nextBoolean());
         try {
-            var unused =
+            var _ =
                     KVGrpc.newBlockingStub(node)
                             .withDeadlineAfter(TIMEOUT)
                             .compact(request.build());

@@ -79,7 +79,7 @@ final class FloodFault implements Fault {
             String key = KeyPool.keyOf(random.nextInt(cluster.regions()), NAME);
             cluster.openChannels().forEach(channel -> addUnary(channel, key));
             cluster.openEtcdChannels(false).forEach(this::addEtcd);
-            cluster.servers().forEach(unused -> addClient(cluster.connector(TIMEOUT).get(), key));
+            cluster.servers().forEach(_ -> addClient(cluster.connector(TIMEOUT).get(), key));
         }
         for (int i = 0; i < IN_FLIGHT_PER_CONNECTION; i++) {
             writes.forEach(write -> senders.add(threads.submit(() -> repeat(write))));
@@ -97,15 +97,14 @@ final class FloodFault implements Fault {
                         .build();
         channels.add(channel);
         writes.add(() -> {
-            var unused =
-                    FlareKvGrpc.newBlockingStub(channel).withDeadlineAfter(TIMEOUT).rawPut(request);
+            var _ = FlareKvGrpc.newBlockingStub(channel).withDeadlineAfter(TIMEOUT).rawPut(request);
         });
     }
 
     private void addEtcd(ManagedChannel channel) {
         channels.add(channel);
         writes.add(() -> {
-            var unused = KVGrpc.newBlockingStub(channel).withDeadlineAfter(TIMEOUT).txn(ETCD_WRITE);
+            var _ = KVGrpc.newBlockingStub(channel).withDeadlineAfter(TIMEOUT).txn(ETCD_WRITE);
         });
     }
 

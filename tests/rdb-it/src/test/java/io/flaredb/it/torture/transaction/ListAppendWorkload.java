@@ -150,7 +150,7 @@ final class ListAppendWorkload {
                             attempt.read(key, valueOf(found));
                             return found;
                         });
-        attempt.finish(result, unused -> true);
+        attempt.finish(result, _ -> true);
         return result;
     }
 
@@ -176,8 +176,7 @@ final class ListAppendWorkload {
     void readFinalValues(FlareDb db, List<Bytes> chunk) {
         Map<Bytes, Attempt> attempts =
                 chunk.stream()
-                        .collect(
-                                Collectors.toMap(key -> key, unused -> new Attempt(Kind.LIST_GET)));
+                        .collect(Collectors.toMap(key -> key, _ -> new Attempt(Kind.LIST_GET)));
         Map<Bytes, VersionedValue> found = db.cas().batchGet(chunk);
         attempts.forEach((key, attempt) -> {
             attempt.read(key, valueOf(Optional.ofNullable(found.get(key))));
@@ -244,7 +243,7 @@ final class ListAppendWorkload {
             if (result instanceof Result.Completed<Long>(var value)) {
                 timestamp = OptionalLong.of(value);
             }
-            finish(result, unused -> true);
+            finish(result, _ -> true);
         }
 
         <A> void finish(Result<A> result, Predicate<A> isCommitted) {
@@ -252,8 +251,8 @@ final class ListAppendWorkload {
                     switch (result) {
                         case Result.Completed<A>(var response) ->
                                 isCommitted.test(response) ? Status.COMMITTED : Status.ABORTED;
-                        case Result.NoEffect<A> unused -> Status.ABORTED;
-                        case Result.Unknown<A> unused -> Status.UNKNOWN;
+                        case Result.NoEffect<A> _ -> Status.ABORTED;
+                        case Result.Unknown<A> _ -> Status.UNKNOWN;
                     });
         }
 

@@ -80,7 +80,7 @@ class MixedTransactionsTest {
     }
 
     private void runWorkload(FlareDb db, HostAndPort pd) throws Exception {
-        var executor = new OperationExecutor(stats, problems, unused -> false, false);
+        var executor = new OperationExecutor(stats, problems, _ -> false, false);
         var workload = new TransactionWorkload(db, REGIONS, executor, stats, problems);
         workload.start(List.of(db), 5_000, SEED);
         try {

@@ -96,7 +96,7 @@ public final class TransactionWorkload {
         threads.add(
                 "bank-audits",
                 SNAPSHOTS_PER_SECOND,
-                step(clients, random.split(), (db, unused) -> bank.audit(db)));
+                step(clients, random.split(), (db, _) -> bank.audit(db)));
     }
 
     private static Runnable step(
@@ -138,7 +138,7 @@ public final class TransactionWorkload {
         threads.run(
                 "final reads of lists",
                 () -> chunks.forEach(chunk -> lists.readFinalValues(db, chunk)));
-        var unused =
+        var _ =
                 isUnlocked(db, bank.accounts())
                         && chunks.stream().allMatch(chunk -> isUnlocked(db, chunk));
     }

@@ -71,7 +71,7 @@ public final class CasAudit {
         switch (operation.input()) {
             case Input.Put put -> written(operation, version, put.value());
             case Input.Overwrite overwrite -> written(operation, version, overwrite.value());
-            case Input.RangeDelete unused -> {}
+            case Input.RangeDelete _ -> {}
             case Input.Delete delete ->
                     highestDelete = max(highestDelete, delete.expectedVersion());
             case Input.Get get ->

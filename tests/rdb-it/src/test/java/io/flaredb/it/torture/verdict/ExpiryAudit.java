@@ -134,7 +134,7 @@ public final class ExpiryAudit {
 
     @GuardedBy("this")
     private Observations observations(Bytes key, long version) {
-        return versions.computeIfAbsent(new KeyVersion(key, version), unused -> new Observations());
+        return versions.computeIfAbsent(new KeyVersion(key, version), _ -> new Observations());
     }
 
     /** Returns the number of versions whose expiry was observed. */

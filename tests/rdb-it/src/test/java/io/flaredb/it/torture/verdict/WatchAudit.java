@@ -113,7 +113,7 @@ public final class WatchAudit {
     }
 
     private synchronized void add(Bytes key, Entry entry) {
-        histories.computeIfAbsent(key, unused -> new ArrayList<>()).add(entry);
+        histories.computeIfAbsent(key, _ -> new ArrayList<>()).add(entry);
     }
 
     /**
@@ -197,7 +197,7 @@ public final class WatchAudit {
          * @param initial whether the event is part of the initial state or of a resync
          */
         public synchronized void recordEvent(Bytes key, Change change, boolean initial) {
-            events.computeIfAbsent(key, unused -> new ArrayList<>())
+            events.computeIfAbsent(key, _ -> new ArrayList<>())
                     .add(new Event(change, initial, baselines.size()));
         }
 

@@ -151,7 +151,7 @@ final class AuditedWatcher {
                     log.recordEvent(expire.key(), Change.expire(expire.version()), false);
             case WatchEvent.Resync resync ->
                     log.recordResync(resync.range(), context.executor.nanos());
-            case WatchEvent.Synced unused -> log.recordSynced(context.executor.nanos());
+            case WatchEvent.Synced _ -> log.recordSynced(context.executor.nanos());
         }
     }
 
@@ -237,7 +237,7 @@ final class AuditedWatcher {
                     current = null;
                 }
             }
-            var unused = watch.thenAcceptAsync(Watch::close);
+            var _ = watch.thenAcceptAsync(Watch::close);
             var _ = subscription.thenAcceptAsync(Flow.Subscription::cancel);
         }
     }

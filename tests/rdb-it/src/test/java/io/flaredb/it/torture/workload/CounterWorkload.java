@@ -42,8 +42,8 @@ final class CounterWorkload {
             case Result.Completed<IncrementResult>(var result) ->
                     counter.audit()
                             .recordAcknowledged(highestBefore, result.version(), result.value());
-            case Result.Unknown<IncrementResult> unused -> counter.audit().recordUnknown();
-            case Result.NoEffect<IncrementResult> unused -> {}
+            case Result.Unknown<IncrementResult> _ -> counter.audit().recordUnknown();
+            case Result.NoEffect<IncrementResult> _ -> {}
         }
     }
 
@@ -103,7 +103,7 @@ final class CounterWorkload {
                             List.of(key),
                             List.of(),
                             () -> cas.get(key.bytes().utf8()).map(TypedEntry::value).orElse(0L),
-                            unused -> new Result.Unknown<>());
+                            _ -> new Result.Unknown<>());
             if (read instanceof Result.Completed<Long>(var value)) {
                 counter.audit().checkFinalValue(value);
             } else {

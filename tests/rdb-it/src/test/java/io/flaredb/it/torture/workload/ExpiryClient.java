@@ -126,8 +126,8 @@ final class ExpiryClient {
             }
             case Result.Completed<CasResult>(CasResult.Conflict conflict) ->
                     observe(key, conflict.currentVersion(), start);
-            case Result.Unknown<CasResult> unused -> replace(key);
-            case Result.NoEffect<CasResult> unused -> {}
+            case Result.Unknown<CasResult> _ -> replace(key);
+            case Result.NoEffect<CasResult> _ -> {}
         }
     }
 

@@ -63,7 +63,7 @@ class LoadThreadsTest {
     @Test
     void reportsLastErrorAndStackOfThreadThatDoesNotStop() throws InterruptedException {
         OperationExecutor executor =
-                new OperationExecutor(new OperationStats(), problems, unused -> false, false);
+                new OperationExecutor(new OperationStats(), problems, _ -> false, false);
         Semaphore response = new Semaphore(0);
         threads.add(
                 "blocked-1",

@@ -165,7 +165,7 @@ final class LockWorkload {
                 case CasBatchResult.Swapped(var versions) ->
                         lock.audit.recordWritten(
                                 highestBefore, held.token(), versions.getOrDefault(key, 0L));
-                case CasBatchResult.Conflict unused ->
+                case CasBatchResult.Conflict _ ->
                         lock.audit.recordFenced(held.token(), held.isHeld());
             }
         }

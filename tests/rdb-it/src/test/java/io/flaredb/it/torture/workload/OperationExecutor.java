@@ -181,9 +181,9 @@ public final class OperationExecutor {
         stats.count(kind, hadNoEffect(failure) ? Outcome.FAILED : Outcome.UNKNOWN);
         boolean explained =
                 switch (failure) {
-                    case UnavailableException unused -> true;
-                    case OutcomeUnknownException unused -> true;
-                    case RequestRejectedException unused -> mayRejectWrites;
+                    case UnavailableException _ -> true;
+                    case OutcomeUnknownException _ -> true;
+                    case RequestRejectedException _ -> mayRejectWrites;
                     case CorruptionException corruption -> isInjectedCorruption.test(corruption);
                     default -> false;
                 };
@@ -205,10 +205,10 @@ public final class OperationExecutor {
     /** A split can divide a write. Each key of a partial result may or may not be written. */
     private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
         return switch (outcome) {
-            case WriteOutcome.Written unused -> new Result.Completed<>(outcome);
+            case WriteOutcome.Written _ -> new Result.Completed<>(outcome);
             case WriteOutcome.NotApplied() -> new Result.NoEffect<>();
-            case WriteOutcome.PartiallyWritten unused -> new Result.Unknown<>();
-            case WriteOutcome.PartiallyDeleted unused -> new Result.Unknown<>();
+            case WriteOutcome.PartiallyWritten _ -> new Result.Unknown<>();
+            case WriteOutcome.PartiallyDeleted _ -> new Result.Unknown<>();
             default ->
                     throw new IllegalStateException(
                             "a write without a result resolved to " + outcome);

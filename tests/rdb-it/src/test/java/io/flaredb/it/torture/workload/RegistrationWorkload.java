@@ -36,7 +36,7 @@ final class RegistrationWorkload {
         int number = random.nextInt(KEYS);
         Bytes key = Bytes.utf8(KeyPool.keyOf(number % regions, "instance" + number));
         if (registrations.containsKey(key)) {
-            var unused =
+            var _ =
                     executor.attempt(
                             Kind.CAS_DELETE,
                             () ->
@@ -45,7 +45,7 @@ final class RegistrationWorkload {
                                             .map(VersionedValue::version)
                                             .map(version -> db.cas().delete(key, version)));
         } else {
-            var unused =
+            var _ =
                     executor.attempt(
                             Kind.LEASE_GRANT,
                             () ->

@@ -42,7 +42,7 @@ final class SessionWriter {
         IntStream created = IntStream.range(nextKey, nextKey + NEW_KEYS_PER_STEP);
         nextKey += NEW_KEYS_PER_STEP;
         List<CasOperation> puts = IntStream.concat(refreshed, created).mapToObj(this::put).toList();
-        var unused = executor.attempt(Kind.EXPIRY_PUT, () -> db.cas().batch(puts));
+        var _ = executor.attempt(Kind.EXPIRY_PUT, () -> db.cas().batch(puts));
     }
 
     private CasOperation put(int number) {

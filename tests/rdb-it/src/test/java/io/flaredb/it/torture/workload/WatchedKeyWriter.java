@@ -122,8 +122,8 @@ final class WatchedKeyWriter {
                 replaceGroup(keys);
                 throw new IllegalStateException("the only writer of its keys got " + conflict);
             }
-            case Result.Unknown<CasBatchResult> unused -> unknown(keys, changes, start);
-            case Result.NoEffect<CasBatchResult> unused -> {}
+            case Result.Unknown<CasBatchResult> _ -> unknown(keys, changes, start);
+            case Result.NoEffect<CasBatchResult> _ -> {}
         }
     }
 
@@ -144,9 +144,9 @@ final class WatchedKeyWriter {
                             return true;
                         });
         switch (result) {
-            case Result.Completed<Boolean> unused -> acknowledged(changes, start);
-            case Result.Unknown<Boolean> unused -> unknown(keys, changes, start);
-            case Result.NoEffect<Boolean> unused -> {}
+            case Result.Completed<Boolean> _ -> acknowledged(changes, start);
+            case Result.Unknown<Boolean> _ -> unknown(keys, changes, start);
+            case Result.NoEffect<Boolean> _ -> {}
         }
     }
 
@@ -190,11 +190,11 @@ final class WatchedKeyWriter {
                 audit.recordAcknowledged(key, Change.put(version, value), start, executor.nanos());
                 audit.recordEventual(key, Change.expire(version), start);
             }
-            case Result.Unknown<Long> unused -> {
+            case Result.Unknown<Long> _ -> {
                 audit.recordUnknown(key, Change.put(WatchAudit.UNKNOWN_VERSION, value), start);
                 audit.recordUnknown(key, Change.expire(WatchAudit.UNKNOWN_VERSION), start);
             }
-            case Result.NoEffect<Long> unused -> {}
+            case Result.NoEffect<Long> _ -> {}
         }
     }
 
