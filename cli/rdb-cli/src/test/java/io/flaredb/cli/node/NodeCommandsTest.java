@@ -26,11 +26,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.Execution;
-import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Runs {@code flaredb node} and {@code flaredb init} in this JVM. */
-@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for elections and timeouts
 class NodeCommandsTest {
     private final List<InProcessDaemon> started = new ArrayList<>();
     private final List<String> addresses = PortAllocator.addresses(3);
@@ -272,7 +269,10 @@ class NodeCommandsTest {
     @Test
     void rejectsClonesOfASeparatePdAndStore() throws Exception {
         InProcessDaemon pd = daemon("pd", "pd", a);
-        daemon("server", "store", b, "--endpoints", a).close();
+        InProcessDaemon store = daemon("server", "store", b, "--endpoints", a);
+        // A clone finds the original's address in this file, which is saved in the background.
+        await().until(() -> Files.exists(directory.resolve("store/PD_CHECKPOINT")));
+        store.close();
         pd.close();
         copy("pd", "pd-clone");
         copy("store", "store-clone");
