@@ -54,6 +54,7 @@ import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
@@ -231,7 +232,7 @@ public final class StoreNode implements AutoCloseable {
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
         try {
             Format16Migration.run(engine);
-            engine.raiseFormat();
+            engine.raiseFormat(StoreFormat.BASELINE);
             if (engine.identity().isEmpty()) {
                 // Persist the UUID first, so that registration is idempotent across a crash.
                 byte[] random = new byte[UuidBytes.LENGTH];

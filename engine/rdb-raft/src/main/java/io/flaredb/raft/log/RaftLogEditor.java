@@ -16,6 +16,7 @@ import io.flaredb.storage.raftlog.RaftLog;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
@@ -128,7 +129,12 @@ public final class RaftLogEditor {
             if (entry.getType() != EntryType.ENTRY_TYPE_DATA) {
                 return stored;
             }
-            entry.setData(ByteBuffer.wrap(rewrite.apply(commandOf(entry))));
+            byte[] command = commandOf(entry);
+            byte[] rewritten = rewrite.apply(command);
+            if (Arrays.equals(rewritten, command)) {
+                return stored;
+            }
+            entry.setData(ByteBuffer.wrap(rewritten));
             return EngineLogStorage.encode(List.of(entry)).getFirst().bytes();
         });
     }

@@ -166,18 +166,18 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
     }
 
     /**
-     * Records that the directory has the current format, durably on return. Earlier releases then
-     * reject it. Call this after the migrations, and before the first record of that format.
+     * Raises the directory's format, durably on return. Earlier releases then reject it. Call this
+     * after the migrations, and before the first record of that format.
      */
-    public void raiseFormat() {
+    public void raiseFormat(int format) {
         int stored = format();
-        if (stored < StoreFormat.VERSION) {
-            withWriterLock(() -> putState(StateKey.FORMAT, StateValue.ofU32(StoreFormat.VERSION)));
+        if (stored < format) {
+            withWriterLock(() -> putState(StateKey.FORMAT, StateValue.ofU32(format)));
             LOG.info(
                     "upgraded data directory {} from format {} to format {}",
                     directory.path(),
                     stored,
-                    StoreFormat.VERSION);
+                    format);
         }
     }
 

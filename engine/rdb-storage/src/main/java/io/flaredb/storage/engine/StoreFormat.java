@@ -38,8 +38,14 @@ import org.rocksdb.WriteBatch;
  * and an interrupted creation if it is not.
  */
 public final class StoreFormat {
-    /** The format that this release writes. */
+    /** The newest format that this release knows. */
     public static final int VERSION = 17;
+
+    /**
+     * The format of the oldest release that serves beside this one. A directory has it from its
+     * creation or migration until the cluster version rises, so that its node can go back.
+     */
+    public static final int BASELINE = 17;
 
     /** The format of the first release. All formats from it on open in place. */
     public static final int FIRST_RELEASED = 16;
@@ -155,15 +161,11 @@ public final class StoreFormat {
                     "data directory " + directory + " contains data that FlareDB did not write");
         }
         store.createFamilies(List.copyOf(store.missingFamilies()));
-        writeVersion(store);
-    }
-
-    private static void writeVersion(RocksStore store) throws RocksDBException {
         try (WriteBatch batch = new WriteBatch()) {
             batch.put(
                     store.handle(ColumnFamily.RAFT_STATE),
                     StateKey.FORMAT.encode(),
-                    StateValue.ofU32(VERSION));
+                    StateValue.ofU32(BASELINE));
             store.writeThenSync(batch);
         }
     }

@@ -164,11 +164,11 @@ final class DataDirectoryTest {
 
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             assertThat(engine.format()).isEqualTo(StoreFormat.FIRST_RELEASED);
-            engine.raiseFormat();
+            engine.raiseFormat(StoreFormat.BASELINE);
         }
 
         assertThat(RawStore.get(dir, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode())))
-                .isEqualTo(StateValue.ofU32(StoreFormat.VERSION));
+                .isEqualTo(StateValue.ofU32(StoreFormat.BASELINE));
     }
 
     private Map<Path, Bytes> contents() throws IOException {

@@ -29,6 +29,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
@@ -121,7 +122,7 @@ public final class PdNode implements AutoCloseable {
         SupersededMarker.check(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
-            engine.raiseFormat(); // The PD's records need no migration.
+            engine.raiseFormat(StoreFormat.BASELINE); // The PD's records need no migration.
             PdNode node = new PdNode(dataDir, engine, options, onFatal);
             if (options.environment().meterRegistry() != ServerEnvironment.NO_METRICS) {
                 PolicyReceiver.registerGauge(

@@ -2,41 +2,81 @@ package io.flaredb.server.migration;
 
 import static com.google.common.primitives.Bytes.concat;
 
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.UnaryOperator;
 
 /**
  * Marks the etcd commands in the Raft logs of format 16, which the state machine must replay by the
  * rules of that format. Nothing else in a command shows which release has written it.
  *
  * <p>Every replica marks its log before it starts, and a leader sends its marked entries. All
- * replicas therefore apply an entry alike, however far each had flushed. A second mark has no
- * effect, so an interrupted migration is repeated from the start.
+ * replicas therefore apply an entry alike, however far each had flushed. An interrupted migration
+ * continues with the commands that have no mark.
  */
 public final class Format16Migration {
     /**
-     * The protobuf encoding of {@code KeySpaceRequest.from_format_16 = true}. The etcd API is the
-     * only extension of that format.
+     * {@code KeySpaceRequest.from_format_16}. The etcd API is the only extension of that format.
      */
-    private static final byte[] MARK = {(byte) 0xA0, 0x02, 0x01};
+    private static final int MARK_FIELD = 36;
+
+    private static final byte[] MARK =
+            UnknownFieldSet.newBuilder()
+                    .addField(MARK_FIELD, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
+                    .build()
+                    .toByteArray();
 
     private Format16Migration() {}
 
-    /** Marks the commands if the store has format 16, durably on return. */
+    /**
+     * Marks the commands if the store has format 16, durably on return.
+     *
+     * @throws DataDirectoryUnusableException if the disk lacks the space. Nothing is written then
+     */
     public static void run(StorageEngine engine) {
         if (engine.format() != 16) {
             return;
         }
-        for (RegionId region : engine.regions().keySet()) {
-            new RaftLogEditor(engine, region)
-                    .rewriteCommands(stored ->
-                            RaftCommandCodec.encode(mark(RaftCommandCodec.decode(stored))));
+        checkSpace(engine);
+        rewriteLogs(engine, Format16Migration::mark);
+    }
+
+    private static void checkSpace(StorageEngine engine) {
+        AtomicLong changedBytes = new AtomicLong();
+        rewriteLogs(
+                engine,
+                stored -> {
+                    if (mark(stored).length != stored.length) {
+                        changedBytes.addAndGet(stored.length);
+                    }
+                    return stored;
+                });
+        long neededBytes = 2 * changedBytes.get(); // in the WAL, and in the files of its flush
+        long writableBytes = Math.max(0, engine.replicas().diskSpace().writableBytes());
+        if (neededBytes > writableBytes) {
+            throw new DataDirectoryUnusableException(
+                    "the upgrade of the store's data directory from format 16 needs %d MiB more free disk space; free that space and start again"
+                            .formatted(Math.ceilDiv(neededBytes - writableBytes, 1 << 20)));
         }
+    }
+
+    private static void rewriteLogs(StorageEngine engine, UnaryOperator<byte[]> rewrite) {
+        for (RegionId region : engine.regions().keySet()) {
+            new RaftLogEditor(engine, region).rewriteCommands(rewrite);
+        }
+    }
+
+    private static byte[] mark(byte[] stored) {
+        return RaftCommandCodec.encode(mark(RaftCommandCodec.decode(stored)));
     }
 
     private static RaftCommand mark(RaftCommand entry) {
@@ -58,7 +98,18 @@ public final class Format16Migration {
         };
     }
 
+    private static boolean needsMark(Bytes payload) {
+        try {
+            return !UnknownFieldSet.parseFrom(payload.unsafeArray()).hasField(MARK_FIELD);
+        } catch (InvalidProtocolBufferException _) {
+            return false; // Every release rejects this command.
+        }
+    }
+
     private static Command mark(Command.Extension command) {
+        if (!needsMark(command.payload())) {
+            return command;
+        }
         return new Command.Extension(
                 command.namespace(),
                 command.kind(),

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -70,14 +71,30 @@ class ReleasedDirectoryIT {
     void embeddedStoreFinishesAnUpgradeThatEndedAfterThePd(int format) throws IOException {
         unpack(format, 1);
         try (StorageEngine pd = open(node(1).resolve("pd"))) {
-            pd.raiseFormat();
+            pd.raiseFormat(StoreFormat.BASELINE);
         }
 
         try (FlareDb db = FlareDb.openEmbedded(node(1), FlareProcess.CLIENT_OPTIONS)) {
             assertStoreIsWhole(db);
         }
         try (StorageEngine store = open(node(1).resolve("store"))) {
-            assertThat(store.format()).isEqualTo(StoreFormat.VERSION);
+            assertThat(store.format()).isGreaterThanOrEqualTo(StoreFormat.BASELINE);
+        }
+    }
+
+    @Test
+    void repeatedMigrationWritesNothingAgain() throws IOException {
+        unpack(16, 1);
+        try (StorageEngine store = open(node(1).resolve("store"))) {
+            long before = store.replicas().durableLogPosition();
+            Format16Migration.run(store);
+            long migrated = store.replicas().durableLogPosition();
+
+            Format16Migration.run(store);
+
+            assertThat(store.replicas().durableLogPosition())
+                    .isEqualTo(migrated)
+                    .isNotEqualTo(before);
         }
     }
 
