@@ -1,4 +1,4 @@
-/** Tests the starter and the JUnit extension with the library versions that Spring Boot selects. */
+/** Tests the starter and the JUnit extension with the dependency versions that Spring Boot selects. */
 @NullMarked
 package io.flaredb.application;
 

@@ -20,6 +20,7 @@ import java.nio.ByteBuffer;
  * load     [u8 4] n x [u16 key size][key][u64 version][u64 TTL ms][u32 value size][value]
  * open     [u8 5]
  * load extensions  [u8 6] n x [u32 key size][key][u32 value size][value]
+ * the same, migrated from format 16  [u8 7] ...
  * </pre>
  */
 final class RestoreCommandCodec {
@@ -31,6 +32,7 @@ final class RestoreCommandCodec {
     private static final byte LOAD = 4;
     private static final byte OPEN = 5;
     private static final byte LOAD_EXTENSIONS = 6;
+    private static final byte LOAD_FORMAT_16_EXTENSIONS = 7;
 
     private RestoreCommandCodec() {}
 
@@ -44,8 +46,8 @@ final class RestoreCommandCodec {
             case RestoreStep.Open() -> out.u8(OPEN);
             case RestoreStep.Load(var entries) ->
                     out.u8(LOAD).each(entries, RestoreCommandCodec::putEntry);
-            case RestoreStep.LoadExtensions(var entries) ->
-                    out.u8(LOAD_EXTENSIONS)
+            case RestoreStep.LoadExtensions(var entries, boolean isFromFormat16) ->
+                    out.u8(isFromFormat16 ? LOAD_FORMAT_16_EXTENSIONS : LOAD_EXTENSIONS)
                             .each(
                                     entries,
                                     (to, entry) -> to.value(entry.key()).value(entry.value()));
@@ -67,9 +69,10 @@ final class RestoreCommandCodec {
                     case CANCEL -> new RestoreStep.Cancel();
                     case BEGIN -> new RestoreStep.Begin(in.getLong());
                     case LOAD -> new RestoreStep.Load(getAll(in, RestoreCommandCodec::getEntry));
-                    case LOAD_EXTENSIONS ->
+                    case LOAD_EXTENSIONS, LOAD_FORMAT_16_EXTENSIONS ->
                             new RestoreStep.LoadExtensions(
-                                    getAll(in, RestoreCommandCodec::getExtensionEntry));
+                                    getAll(in, RestoreCommandCodec::getExtensionEntry),
+                                    step == LOAD_FORMAT_16_EXTENSIONS);
                     case OPEN -> new RestoreStep.Open();
                     default -> throw unknownTag("a restore step in the Raft log", step);
                 });

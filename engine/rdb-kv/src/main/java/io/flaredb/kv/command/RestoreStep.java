@@ -29,13 +29,21 @@ public sealed interface RestoreStep {
         }
     }
 
-    /** Writes stored entries of extensions. Each key must be in a {@link Namespace}. */
-    record LoadExtensions(List<RawEntry> entries) implements RestoreStep {
+    /**
+     * Writes stored entries of extensions. Each key must be in a {@link Namespace}.
+     *
+     * @param isFromFormat16 set only by the migration of a log of that store format
+     */
+    record LoadExtensions(List<RawEntry> entries, boolean isFromFormat16) implements RestoreStep {
         public LoadExtensions {
             entries = List.copyOf(entries);
             for (RawEntry entry : entries) {
                 namespaceOf(entry);
             }
+        }
+
+        public LoadExtensions(List<RawEntry> entries) {
+            this(entries, false);
         }
 
         /** Returns the namespace of one of the entries. */

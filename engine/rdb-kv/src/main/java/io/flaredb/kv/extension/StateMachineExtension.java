@@ -39,6 +39,11 @@ public interface StateMachineExtension {
      */
     Bytes restoredValue(Namespace namespace, Bytes key, Bytes value);
 
+    /** Returns the value that a restore stored in store format 16, for the replay of such a log. */
+    default Bytes restoredValueOfFormat16(Namespace namespace, Bytes key, Bytes value) {
+        return restoredValue(namespace, key, value);
+    }
+
     /** Confined to the apply thread. */
     interface BatchExecutor {
         /**

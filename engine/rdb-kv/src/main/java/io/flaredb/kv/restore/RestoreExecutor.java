@@ -5,6 +5,7 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RestoreStep;
 import io.flaredb.kv.extension.ExtensionExecutors;
+import io.flaredb.kv.extension.StateMachineExtension;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageBatch;
@@ -45,9 +46,9 @@ public record RestoreExecutor(StorageBatch batch) {
                     entries.forEach(this::load);
                 }
             }
-            case RestoreStep.LoadExtensions(var entries) -> {
+            case RestoreStep.LoadExtensions load -> {
                 if (isCurrent && phase == RestorePhase.LOADING) {
-                    loadExtensions(entries);
+                    loadExtensions(load);
                 }
             }
             case RestoreStep.Open() -> {
@@ -93,17 +94,20 @@ public record RestoreExecutor(StorageBatch batch) {
     }
 
     /** Converts all entries first, because an invalid one must leave the batch unchanged. */
-    private void loadExtensions(List<RawEntry> entries) {
-        List<RawEntry> converted = entries.stream().map(RestoreExecutor::convert).toList();
+    private void loadExtensions(RestoreStep.LoadExtensions load) {
+        List<RawEntry> converted =
+                load.entries().stream().map(each -> convert(each, load.isFromFormat16())).toList();
         converted.forEach(each -> batch.extensions().put(each.key(), each.value().unsafeArray()));
     }
 
-    private static RawEntry convert(RawEntry entry) {
+    private static RawEntry convert(RawEntry entry, boolean isFromFormat16) {
         Namespace namespace = RestoreStep.LoadExtensions.namespaceOf(entry);
+        StateMachineExtension extension = ExtensionExecutors.extensionOf(namespace);
         return new RawEntry(
                 entry.key(),
-                ExtensionExecutors.extensionOf(namespace)
-                        .restoredValue(namespace, entry.key(), entry.value()));
+                isFromFormat16
+                        ? extension.restoredValueOfFormat16(namespace, entry.key(), entry.value())
+                        : extension.restoredValue(namespace, entry.key(), entry.value()));
     }
 
     private void enter(RestorePhase phase) {

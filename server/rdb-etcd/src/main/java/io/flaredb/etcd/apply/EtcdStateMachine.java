@@ -61,6 +61,11 @@ public final class EtcdStateMachine implements StateMachineExtension {
         return new BackupRecords(new KeySpaceLayout(namespace)).restoredValue(key, value);
     }
 
+    @Override
+    public Bytes restoredValueOfFormat16(Namespace namespace, Bytes key, Bytes value) {
+        return Format16Restore.restoredValue(new KeySpaceLayout(namespace), key, value);
+    }
+
     private static final class Executor implements BatchExecutor {
         private final StorageBatch batch;
         private final ApplyLimits limits;

@@ -95,6 +95,9 @@ final class KeySpaceUpdate {
         ExtensionBatch changes = batch.extensions().newChild();
         var tentative = new MvccWriter(changes, reader().layout(), PendingRevision.of(state));
         TxnPlan plan = TxnPlan.of(request, tentative.reader().metered(costBytes), revision);
+        if (isFromFormat16) {
+            checkInOrderOfFormat16(request, plan, tentative.reader());
+        }
         plan.forEachOperation(operation -> {
             checkLease(operation.getRequestPut());
             checkKeyExists(operation.getRequestPut(), tentative.reader());
@@ -109,6 +112,15 @@ final class KeySpaceUpdate {
         batch.extensions().addAll(changes);
         state.setRevision(runner.revision());
         return response;
+    }
+
+    /** Of several errors in a transaction, a retry must receive the one that it had then. */
+    private void checkInOrderOfFormat16(KeySpaceRequest request, TxnPlan plan, MvccReader reader) {
+        checkLease(request.getPut());
+        plan.forEachOperation(operation -> {
+            checkKeyExists(operation.getRequestPut(), reader);
+            checkLease(operation.getRequestPut());
+        });
     }
 
     private void checkLease(PutRequest put) {

@@ -62,6 +62,8 @@ import io.flaredb.kv.apply.KvStateMachine.CommittedEntry;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.restore.RestoreExecutor;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.backup.BackupManifest;
@@ -1092,6 +1094,57 @@ class EtcdStateMachineTest {
         assertThat(read(6)).containsExactly("a=");
     }
 
+    @Test
+    void restoreOfFormat16KeepsTheLinksByWhichTheSweepDeletesItsHistory() {
+        for (String value : List.of("secret", "secret", "current")) {
+            apply(request().setPut(put("kept", value)));
+            apply(request().setPut(put("deleted", "secret")));
+        }
+        apply(request().setDeleteRange(delete("deleted", "")));
+        var load = new RestoreStep.LoadExtensions(storedRecords(), true);
+
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            batch.advanceTo(++index);
+            batch.extensions().deleteRange(LAYOUT.namespace().range());
+            for (RestoreStep step :
+                    List.of(
+                            new RestoreStep.Close(1, 0),
+                            new RestoreStep.Begin(1L << 50),
+                            load,
+                            new RestoreStep.Open())) {
+                new RestoreExecutor(batch).execute(new Command.Restore(1, step));
+            }
+            batch.commit();
+        }
+        while (state().getSweepDeadlineMs() != 0) {
+            apply(sweep());
+        }
+
+        assertThat(read(state().getRevision())).containsExactly("kept=current");
+        assertThat(storedRecords())
+                .map(each -> ByteStrings.toProto(each.value()).toStringUtf8())
+                .noneMatch(value -> value.contains("secret"));
+    }
+
+    @Test
+    void transactionOfFormat16WithSeveralErrorsReportsItsOriginalOne() {
+        var txn =
+                TxnRequest.newBuilder()
+                        .addSuccess(
+                                RequestOp.newBuilder()
+                                        .setRequestRange(range("a", "").setRevision(99)))
+                        .addSuccess(
+                                RequestOp.newBuilder()
+                                        .setRequestPut(
+                                                put("a", "").setIgnoreValue(true).setLease(7)));
+        assertThat(apply(request().setTxn(txn)).getError().getMessage())
+                .contains("future revision");
+
+        isFormat16 = true;
+
+        assertThat(apply(request().setTxn(txn)).getError().getMessage()).contains("key not found");
+    }
+
     private long revisionAfterRestoreAt(String time) {
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             batch.raiseVersionBase(Instant.parse(time).toEpochMilli() << 18);
@@ -1177,16 +1230,12 @@ class EtcdStateMachineTest {
     /** Returns the records that a backup would have now. They must pass its verification. */
     @CanIgnoreReturnValue
     private List<RawEntry> verifiedBackup() {
-        List<RawEntry> records = new ArrayList<>();
+        List<RawEntry> records = storedRecords();
         Function<Bytes, @Nullable Bytes> snapshot =
                 key -> {
                     byte[] stored = engine.extensions().get(key);
                     return stored == null ? null : Bytes.wrap(stored);
                 };
-        engine.extensions()
-                .scan(
-                        LAYOUT.namespace().range(),
-                        (key, value) -> records.add(new RawEntry(key, Bytes.wrap(value))));
         List<BackupEntry> withHistory =
                 records.stream().map(EtcdStateMachineTest::entryOf).toList();
         records.removeIf(each -> !new BackupRecords(LAYOUT).isBackedUp(each, snapshot));
@@ -1217,6 +1266,15 @@ class EtcdStateMachineTest {
             converted.forEach(check::add);
             check.finish();
         }
+        return records;
+    }
+
+    private List<RawEntry> storedRecords() {
+        List<RawEntry> records = new ArrayList<>();
+        engine.extensions()
+                .scan(
+                        LAYOUT.namespace().range(),
+                        (key, value) -> records.add(new RawEntry(key, Bytes.wrap(value))));
         return records;
     }
 

@@ -390,7 +390,8 @@ public final class PlacementDriver implements AutoCloseable {
      *       data directory, and both would accept writes.
      * </ul>
      *
-     * <p>It is also rejected if its checkpoint shows a fork; see {@link ForkDetector}.
+     * <p>It is also rejected if its checkpoint shows a fork (see {@link ForkDetector}), or if the
+     * store's release is too old for the cluster version.
      *
      * @return the highest durable log position that the store has reported
      */

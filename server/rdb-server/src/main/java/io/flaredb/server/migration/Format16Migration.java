@@ -8,16 +8,18 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.command.RestoreStep;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.UnaryOperator;
 
 /**
- * Marks the etcd commands in the Raft logs of format 16, which the state machine must replay by the
- * rules of that format. Nothing else in a command shows which release has written it.
+ * Marks the etcd commands and restores in the Raft logs of format 16, which the state machine must
+ * replay by the rules of that format. Nothing else in a command shows which release has written it.
  *
  * <p>Every replica marks its log before it starts, and a leader sends its marked entries. All
  * replicas therefore apply an entry alike, however far each had flushed. An interrupted migration
@@ -46,22 +48,25 @@ public final class Format16Migration {
         if (engine.format() != 16) {
             return;
         }
-        checkSpace(engine);
+        markLogs(engine, engine.replicas().diskSpace().writableBytes());
+    }
+
+    static void markLogs(StorageEngine engine, long writableBytes) {
+        checkSpace(engine, writableBytes);
         rewriteLogs(engine, Format16Migration::mark);
     }
 
-    private static void checkSpace(StorageEngine engine) {
+    private static void checkSpace(StorageEngine engine, long writableBytes) {
         AtomicLong changedBytes = new AtomicLong();
         rewriteLogs(
                 engine,
                 stored -> {
-                    if (mark(stored).length != stored.length) {
+                    if (!Arrays.equals(mark(stored), stored)) {
                         changedBytes.addAndGet(stored.length);
                     }
                     return stored;
                 });
         long neededBytes = 2 * changedBytes.get(); // in the WAL, and in the files of its flush
-        long writableBytes = Math.max(0, engine.replicas().diskSpace().writableBytes());
         if (neededBytes > writableBytes) {
             throw new DataDirectoryUnusableException(
                     "the upgrade of the store's data directory from format 16 needs %d MiB more free disk space; free that space and start again"
@@ -90,11 +95,20 @@ public final class Format16Migration {
                             parts.stream()
                                     .map(part -> (RaftCommand.ClientCommand) mark(part))
                                     .toList());
-            case RaftCommand.Write(Command.Extension command) ->
-                    new RaftCommand.Write(mark(command));
-            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command.Extension command) ->
+            case RaftCommand.Write(var command) -> new RaftCommand.Write(mark(command));
+            case RaftCommand.IdempotentWrite(var id, long nowMillis, var command) ->
                     new RaftCommand.IdempotentWrite(id, nowMillis, mark(command));
             default -> entry;
+        };
+    }
+
+    private static Command mark(Command command) {
+        return switch (command) {
+            case Command.Extension extension -> markPayload(extension);
+            case Command.Restore(long attempt, RestoreStep.LoadExtensions load) ->
+                    new Command.Restore(
+                            attempt, new RestoreStep.LoadExtensions(load.entries(), true));
+            default -> command;
         };
     }
 
@@ -106,7 +120,7 @@ public final class Format16Migration {
         }
     }
 
-    private static Command mark(Command.Extension command) {
+    private static Command markPayload(Command.Extension command) {
         if (!needsMark(command.payload())) {
             return command;
         }
