@@ -7,7 +7,8 @@ import java.nio.ByteBuffer;
 /**
  * What the intact records of a MANIFEST say about the WAL.
  *
- * @param flushedSequence the greatest sequence number in SST files
+ * @param flushedSequence the greatest sequence number in SST files. No earlier write depends on the
+ *     WAL, because flushes are atomic and {@link WalWriter#ingest} flushes first
  * @param firstLiveWal RocksDB ignores WAL files with a lower number
  */
 record ManifestSummary(long flushedSequence, long firstLiveWal) {

@@ -465,8 +465,11 @@ public final class RocksStore implements AutoCloseable {
     /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
         buffered.drain();
+        wal.flush(this::flushMemtables);
+    }
+
+    private void flushMemtables() throws RocksDBException {
         stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
-        wal.markManifest();
     }
 
     /**
@@ -490,13 +493,15 @@ public final class RocksStore implements AutoCloseable {
 
     /**
      * Moves SST files into the database. Their entries overwrite existing entries with the same
-     * keys.
+     * keys. Flushes first if the WAL has unflushed writes, and blocks WAL writes while it ingests.
      */
     public void ingest(ColumnFamily family, List<String> files) throws RocksDBException {
         buffered.drain();
         try (IngestExternalFileOptions options =
                 new IngestExternalFileOptions().setMoveFiles(true)) {
-            rocks.ingestExternalFile(handle(family), files, options);
+            wal.ingest(
+                    this::flushMemtables,
+                    () -> rocks.ingestExternalFile(handle(family), files, options));
         }
     }
 

@@ -1,10 +1,12 @@
 package io.flaredb.storage.rocks;
 
 import io.flaredb.storage.datadir.UninterruptibleFile;
+import io.flaredb.storage.rocks.WriteStallRetry.Attempt;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDB;
@@ -34,6 +36,7 @@ public final class WalWriter implements AutoCloseable {
     private final ReentrantLock writeLock = new ReentrantLock();
 
     private volatile long written; // a position; written under writeLock
+    private final AtomicLong flushed = new AtomicLong(); // a position
     private volatile SyncMark mark = SyncMark.NONE; // written under this
     private @Nullable UninterruptibleFile markFile; // guarded by this
     private @Nullable File manifest; // guarded by this
@@ -92,6 +95,35 @@ public final class WalWriter implements AutoCloseable {
         long position = written;
         rocks.syncWal();
         advance(position);
+    }
+
+    /** Runs a flush of all column families, and records that it covers the previous writes. */
+    void flush(Attempt flushAll) throws RocksDBException {
+        long position = written;
+        flushAll.run();
+        flushed.accumulateAndGet(position, Math::max);
+        markManifest();
+    }
+
+    /**
+     * Runs an ingestion while no write depends on the WAL. An ingested file takes the next sequence
+     * number, and {@link WalVerifier} assumes that all writes below an SST file's are flushed.
+     */
+    void ingest(Attempt flushAll, Attempt ingestion) throws RocksDBException {
+        flushIfWritten(flushAll); // most of the work, while writes continue
+        writeLock.lock();
+        try {
+            flushIfWritten(flushAll);
+            ingestion.run();
+        } finally {
+            writeLock.unlock();
+        }
+    }
+
+    private void flushIfWritten(Attempt flushAll) throws RocksDBException {
+        if (written > flushed.get()) {
+            flush(flushAll);
+        }
     }
 
     /** Records the synced size of the MANIFEST, before the caller relies on a flush. */
