@@ -6,6 +6,7 @@ import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.rocks.IntactView;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksOptionsFactory;
 import io.flaredb.storage.rocks.RocksStore;
@@ -30,8 +31,8 @@ import org.rocksdb.WriteBatch;
  * and then calls {@link StorageEngine#raiseFormat}.
  *
  * <p>Every format has its version under {@link StateKey#FORMAT} in {@code raft_state}, so that any
- * release can name the format of any other. For the same reason, the records of what was synced
- * must stay readable by earlier releases.
+ * release can name the format of any other. The version is read before the records of what was
+ * synced are judged, because a newer format may have changed them.
  *
  * <p>RocksDB creates column families one at a time, so a crash can leave only some of them. The
  * format version is written last. A missing column family is corruption if the version is present,
@@ -58,15 +59,29 @@ public final class StoreFormat {
     private StoreFormat() {}
 
     /**
-     * Checks that this release can open a directory. It only discards torn writes.
+     * Checks that this release can open a directory. Only if it can, its torn writes are discarded.
      *
      * @throws DataDirectoryUnusableException if its format is too old or too new
+     * @throws DataCorruptionException if synced data is damaged or missing
      */
     static void check(Path directory) {
-        byte[] stored = RocksDirectory.hasDatabase(directory) ? readOffline(directory) : null;
-        if (stored == null) {
+        if (!RocksDirectory.hasDatabase(directory)) {
             return;
         }
+        byte[] stored;
+        try (IntactView view = IntactView.of(directory)) {
+            stored = readOffline(view.path());
+        } catch (RocksDBException e) {
+            RocksDirectory.verify(directory); // a damaged record is the clearer error
+            throw RocksErrors.onOpen(directory, e);
+        }
+        if (stored != null) {
+            requireSupported(directory, stored);
+        }
+        RocksDirectory.discardTornWrites(directory);
+    }
+
+    private static void requireSupported(Path directory, byte[] stored) {
         long version = Integer.toUnsignedLong(StateValue.toU32(StateKey.FORMAT, stored));
         if (version > VERSION) {
             throw new DataDirectoryUnusableException(
@@ -103,8 +118,7 @@ public final class StoreFormat {
     }
 
     /** Reads the version without the other column families, which differ between formats. */
-    private static byte @Nullable [] readOffline(Path directory) {
-        RocksDirectory.discardTornWrites(directory); // RocksDB can loop forever on a corrupt WAL
+    private static byte @Nullable [] readOffline(Path directory) throws RocksDBException {
         byte[] name = ColumnFamily.RAFT_STATE.nameBytes();
         // Without WAL tracking, a read-only open crashes if the MANIFEST tracks a WAL file.
         try (Options options = new Options();
@@ -128,8 +142,6 @@ public final class StoreFormat {
                     ColumnFamilyHandle state = handles.getLast()) {
                 return rocks.get(state, StateKey.FORMAT.encode());
             }
-        } catch (RocksDBException e) {
-            throw RocksErrors.onOpen(directory, e);
         }
     }
 

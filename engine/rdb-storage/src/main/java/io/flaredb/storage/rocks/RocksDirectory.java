@@ -83,6 +83,19 @@ public final class RocksDirectory {
     }
 
     /**
+     * Verifies the WAL and MANIFEST files without modifying them.
+     *
+     * @throws DataCorruptionException if synced data is damaged or missing
+     */
+    public static void verify(Path directory) {
+        try {
+            WalVerifier.verify(directory);
+        } catch (IOException e) {
+            throw DataDirectory.unusable(directory, e);
+        }
+    }
+
+    /**
      * Verifies the WAL and MANIFEST files, and cuts off the torn writes that RocksDB would misread.
      *
      * @throws DataCorruptionException if synced data is damaged or missing. Nothing is cut off then

@@ -48,6 +48,7 @@ final class WalVerifier {
 
     private @Nullable TornTail firstDefect;
     private boolean looksUnfinished = true;
+    private @Nullable TornTail manifestDamage;
 
     /** The part of a file from {@code offset} on, which RocksDB must not read. */
     record TornTail(Path file, long offset) {}
@@ -64,12 +65,23 @@ final class WalVerifier {
      * @throws DataCorruptionException if synced data is damaged or missing
      */
     static List<TornTail> verify(Path directory) throws IOException {
-        WalVerifier verifier = new WalVerifier(directory);
-        verifier.verifyWals(verifier.verifyManifest());
+        WalVerifier verifier = read(directory);
+        verifier.requireSyncedData();
         return verifier.tails;
     }
 
-    private ManifestSummary verifyManifest() throws IOException {
+    /** Returns the tails like {@link #verify}, but also those that are damage. */
+    static List<TornTail> findDefects(Path directory) throws IOException {
+        return read(directory).tails;
+    }
+
+    private static WalVerifier read(Path directory) throws IOException {
+        WalVerifier verifier = new WalVerifier(directory);
+        verifier.readWals(verifier.readManifest());
+        return verifier;
+    }
+
+    private ManifestSummary readManifest() throws IOException {
         Path file = currentManifest();
         if (file == null) {
             return ManifestSummary.UNKNOWN;
@@ -83,7 +95,7 @@ final class WalVerifier {
             if (tracked
                     ? tail.offset() < mark.manifestBytes()
                     : !isReadable && rest != Remainder.ZEROS) {
-                throw damaged(tail);
+                manifestDamage = tail;
             }
             if (!isReadable) {
                 tails.add(tail);
@@ -103,7 +115,7 @@ final class WalVerifier {
                 .orElse(null);
     }
 
-    private void verifyWals(ManifestSummary manifest) throws IOException {
+    private void readWals(ManifestSummary manifest) throws IOException {
         recovered = manifest.flushedSequence();
         List<Path> files =
                 DataDirectory.list(directory, "*.log").stream()
@@ -120,6 +132,12 @@ final class WalVerifier {
                     reader.forEachFragment(0, this::readStamp);
                 }
             }
+        }
+    }
+
+    private void requireSyncedData() {
+        if (manifestDamage != null) {
+            throw damaged(manifestDamage);
         }
         if (firstDefect != null && (synced > recovered || !(tracked || looksUnfinished))) {
             throw damaged(firstDefect);

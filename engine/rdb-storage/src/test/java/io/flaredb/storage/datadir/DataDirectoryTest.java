@@ -20,14 +20,18 @@ import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -156,6 +160,53 @@ final class DataDirectoryTest {
         assertThat(contents()).isEqualTo(before);
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {StoreFormat.VERSION + 1, StoreFormat.FIRST_RELEASED - 1})
+    @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void rejectsAnotherFormatWithoutCuttingOffTornWrites(int version) throws IOException {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(version);
+
+        for (String glob : List.of("*.log", "MANIFEST-*")) {
+            Path file = newest(glob);
+            byte[] intact = Files.readAllBytes(file);
+            // Includes the record types of a recycled WAL, on which RocksDB can loop forever.
+            for (int type : new int[] {0, 1, 5, 6, 7, 8, 9, 10, 11, 130, 131}) {
+                byte[] torn = Arrays.copyOf(intact, intact.length + 600);
+                torn[intact.length + 4] = 20; // the length
+                torn[intact.length + 6] = (byte) type;
+                Files.write(file, torn);
+
+                assertRejectedUnchanged(version);
+            }
+        }
+    }
+
+    @Test
+    void namesNewerFormatWhoseSyncMarkHasAnotherLayout() throws IOException {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(StoreFormat.VERSION + 1);
+        Files.writeString(dir.resolve("SYNCED"), "another layout".repeat(4));
+        Files.writeString(newest("*.log"), "a torn write".repeat(50), StandardOpenOption.APPEND);
+
+        assertRejectedUnchanged(StoreFormat.VERSION + 1);
+    }
+
+    @Test
+    void namesNewerFormatWhoseSyncMarkHasAnotherMeaning() throws IOException {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(StoreFormat.VERSION + 1);
+
+        for (int field : new int[] {8, 24}) { // the position, and the size of the MANIFEST
+            ByteBuffer mark = ByteBuffer.wrap(Files.readAllBytes(dir.resolve("SYNCED")));
+            CRC32C crc = new CRC32C();
+            crc.update(mark.putLong(field, 1L << 40).array(), 0, 32);
+            Files.write(dir.resolve("SYNCED"), mark.putInt(32, (int) crc.getValue()).array());
+
+            assertRejectedUnchanged(StoreFormat.VERSION + 1);
+        }
+    }
+
     @Test
     void keepsAnEarlierFormatUntilItsOwnerRaisesIt() {
         StorageEngine.open(dir, OPTIONS).close();
@@ -169,6 +220,16 @@ final class DataDirectoryTest {
 
         assertThat(RawStore.get(dir, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode())))
                 .isEqualTo(StateValue.ofU32(StoreFormat.BASELINE));
+    }
+
+    private void assertRejectedUnchanged(int version) throws IOException {
+        var before = contents();
+        assertUnusable("has format " + version);
+        assertThat(contents()).isEqualTo(before);
+    }
+
+    private Path newest(String glob) {
+        return Collections.max(DataDirectory.list(dir, glob));
     }
 
     private Map<Path, Bytes> contents() throws IOException {
