@@ -13,8 +13,8 @@ import org.rocksdb.ChecksumType;
 import org.rocksdb.RocksDB;
 
 /**
- * The format of all SST files. It must not follow the library's defaults, because an application
- * can select an older RocksDB, and nodes of different releases exchange SST files.
+ * The format of all SST files. It must not follow RocksDB's defaults, because an application can
+ * select an older RocksDB, and nodes of different releases exchange SST files.
  */
 public final class TableFormat {
     /** The newest version that RocksDB 10.0 reads. */
@@ -41,7 +41,7 @@ public final class TableFormat {
             // In any format version, these set block flags that RocksDB 10 reports as corruption.
             config.setSeparateKeyValueInDataBlock(false).setUniformCvThreshold(-1);
         } catch (NoSuchMethodError _) {
-            // The library is older than the flags.
+            // RocksDB is older than the flags.
         }
         return config;
     }

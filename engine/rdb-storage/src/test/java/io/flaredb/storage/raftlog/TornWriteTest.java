@@ -61,14 +61,14 @@ final class TornWriteTest {
     }
 
     @Test
-    void refusesAnySyncedSectorThatIsZeroedOrGarbled() throws Exception {
+    void refusesAnySyncedSectorThatIsZeroedOrCorrupt() throws Exception {
         writeSynced(100, 100, 3_000, 100, 70_000, 100, 100, 100, 100);
         Path wal = newest(image(), "*.log");
         byte[] intact = Files.readAllBytes(wal);
 
         for (int at = 0; at < intact.length; at += SECTOR) {
             assertRefused(wal, zeroed(intact, at, at + SECTOR));
-            assertRefused(wal, garbled(intact, at, at + SECTOR));
+            assertRefused(wal, corrupt(intact, at, at + SECTOR));
         }
     }
 
@@ -199,7 +199,7 @@ final class TornWriteTest {
         assertRefused(manifest, zeroed(intact, intact.length - 3, intact.length));
 
         Files.write(manifest, intact);
-        Files.write(manifest, garbled(new byte[900], 600, 900), StandardOpenOption.APPEND);
+        Files.write(manifest, corrupt(new byte[900], 600, 900), StandardOpenOption.APPEND);
         assertThat(recoverCopy(image)).isEqualTo(2);
 
         setMark(image, markBeforeFlush); // the WAL still shows that the flush is missing
@@ -233,7 +233,7 @@ final class TornWriteTest {
             assertRefused(wal, zeroed(intact, at, at + SECTOR));
         }
         assertRefused(wal, new byte[intact.length]);
-        assertRefused(wal, garbled(intact, lastSectors, intact.length));
+        assertRefused(wal, corrupt(intact, lastSectors, intact.length));
         for (byte[] torn :
                 List.of(
                         Arrays.copyOf(intact, lastSectors),
@@ -249,7 +249,7 @@ final class TornWriteTest {
     void opensIntactLogWhoseMarkIsDamaged() throws Exception {
         writeSynced(100, 100);
         Path image = image();
-        setMark(image, garbled(new byte[36], 0, 36));
+        setMark(image, corrupt(new byte[36], 0, 36));
 
         assertThat(recover(image)).isEqualTo(2);
     }
@@ -270,7 +270,7 @@ final class TornWriteTest {
     }
 
     private byte[] nextPayload(int bytes) {
-        written.add(garbled(new byte[bytes], 0, bytes));
+        written.add(corrupt(new byte[bytes], 0, bytes));
         return written.getLast();
     }
 
@@ -345,7 +345,7 @@ final class TornWriteTest {
         return copy;
     }
 
-    private byte[] garbled(byte[] bytes, int from, int to) {
+    private byte[] corrupt(byte[] bytes, int from, int to) {
         byte[] copy = bytes.clone();
         for (int i = from; i < Math.min(to, bytes.length); i++) {
             copy[i] ^= (byte) random.nextInt(1, 256);

@@ -67,7 +67,7 @@ final class TableFormatTest extends EngineFixture {
 
     @ParameterizedTest
     @ValueSource(strings = {"999999.sst", "raft/999999.sst"})
-    void namesTheLibraryThatIsTooOldForAFile(String name) throws Exception {
+    void namesTheRocksDbThatIsTooOldForAFile(String name) throws Exception {
         reopen();
         engine.close();
         TableFormat.requireReadable(dir, version(10, 1, 3));
