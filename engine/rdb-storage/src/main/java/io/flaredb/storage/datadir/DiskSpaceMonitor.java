@@ -111,6 +111,14 @@ public final class DiskSpaceMonitor {
         return Math.max(0, freeBytes() - reserveBytes);
     }
 
+    /** Returns how much space must be freed before a restarted store can write {@code bytes}. */
+    public long missingBytesFor(long bytes) {
+        long unfilledBytes = Math.max(0, reserveBytes / 2 - reserveFile.sizeBytes());
+        return bytes <= writableBytes()
+                ? 0
+                : Math.max(1, bytes + reserveBytes + unfilledBytes - freeBytes());
+    }
+
     /** Returns whether there is enough free space to postpone Raft log compaction. */
     public boolean isAmple() {
         return problem() == null && keepsReserveAfter(logHeadroomBytes());

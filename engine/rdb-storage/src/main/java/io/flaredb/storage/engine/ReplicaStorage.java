@@ -497,6 +497,7 @@ public final class ReplicaStorage {
     }
 
     private void ingest(SnapshotFiles snapshot) {
+        space.makeRoomFor(memtableBytes()); // an ingestion may flush
         engine.change(database -> {
             for (ColumnFamily family : ColumnFamily.replicated()) {
                 if (!snapshot.of(family).isEmpty()) {

@@ -117,10 +117,10 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         RocksHandle rocks = null;
         RaftLogStore log = null;
         try {
-            StoreFormat.check(directory.path()); // before any file is modified
-            directory.deleteStaging(); // opening may need the space
             StorageOptions options = requested.fittedToDisk(directory.diskBytes());
             DiskSpaceMonitor space = new DiskSpaceMonitor(directory, options);
+            StoreFormat.check(directory.path(), space); // before any data is modified
+            directory.deleteStaging(); // opening may need the space
             space.makeRoomForOpening();
             rocks = RocksHandle.open(directory, options);
             directory.markOpened();

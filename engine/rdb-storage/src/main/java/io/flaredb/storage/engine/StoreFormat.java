@@ -4,6 +4,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RocksErrors;
+import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.IntactView;
@@ -23,6 +24,7 @@ import org.rocksdb.DBOptions;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
+import org.rocksdb.Status;
 import org.rocksdb.WriteBatch;
 
 /**
@@ -64,12 +66,12 @@ public final class StoreFormat {
      * @throws DataDirectoryUnusableException if its format is too old or too new
      * @throws DataCorruptionException if synced data is damaged or missing
      */
-    static void check(Path directory) {
+    static void check(Path directory, DiskSpaceMonitor space) {
         if (!RocksDirectory.hasDatabase(directory)) {
             return;
         }
         byte[] stored;
-        try (IntactView view = IntactView.of(directory)) {
+        try (IntactView view = IntactView.of(directory, space::makeRoomForOpening)) {
             stored = readOffline(view.path());
         } catch (RocksDBException e) {
             RocksDirectory.verify(directory); // a damaged record is the clearer error
@@ -124,8 +126,13 @@ public final class StoreFormat {
         try (Options options = new Options();
                 DBOptions database = RocksOptionsFactory.commonOptions(MAX_OPEN_FILES);
                 ColumnFamilyOptions family = new ColumnFamilyOptions(options)) {
-            if (RocksDB.listColumnFamilies(options, directory.toString()).stream()
-                    .noneMatch(each -> Arrays.equals(each, name))) {
+            List<byte[]> families = RocksDB.listColumnFamilies(options, directory.toString());
+            if (families.isEmpty()) { // RocksDB reports an error in this way
+                throw new RocksDBException(
+                        "its MANIFEST cannot be read",
+                        new Status(Status.Code.Corruption, Status.SubCode.None, null));
+            }
+            if (families.stream().noneMatch(each -> Arrays.equals(each, name))) {
                 return null;
             }
             List<ColumnFamilyHandle> handles = new ArrayList<>();

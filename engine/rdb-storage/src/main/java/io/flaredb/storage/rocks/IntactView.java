@@ -17,13 +17,12 @@ import org.slf4j.LoggerFactory;
  * WAL and MANIFEST, while the instance's files stay unchanged.
  *
  * <p>RocksDB can loop forever on a defect in every recovery mode. If there is one, the view is a
- * temporary directory with shortened copies of the affected files and links to the others.
+ * temporary subdirectory with shortened copies of the affected files and links to the others.
  */
 public final class IntactView implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(IntactView.class);
 
-    /** The view's name in the data directory, where it goes if it has no other place. */
-    private static final String FALLBACK = "intact-view";
+    private static final String NAME = "intact-view";
 
     private static final String ROCKSDB_FILES = "{CURRENT,IDENTITY,MANIFEST-*,*.log,*.sst,*.blob}";
 
@@ -38,60 +37,47 @@ public final class IntactView implements AutoCloseable {
     /**
      * Returns a view of a locked data directory. The caller must close it.
      *
-     * @throws DataDirectoryUnusableException if a temporary directory is needed and cannot be made
+     * @param makeRoom runs before the view takes disk space
+     * @throws DataDirectoryUnusableException if the view cannot be made
      */
-    public static IntactView of(Path directory) {
-        return of(directory, Path.of(System.getProperty("java.io.tmpdir")));
-    }
-
-    static IntactView of(Path directory, Path temporaryRoot) {
+    public static IntactView of(Path directory, Runnable makeRoom) {
+        Path view = directory.resolve(NAME);
         try {
-            delete(directory.resolve(FALLBACK)); // after a crash
+            delete(view); // after a crash
             List<TornTail> tails = WalVerifier.findDefects(directory);
             if (tails.isEmpty()) {
                 return new IntactView(directory, false);
             }
-            try {
-                Path view = Files.createTempDirectory(temporaryRoot, "flaredb-view-");
-                return fill(view, directory, tails, Files::createSymbolicLink);
-            } catch (IOException e) {
-                // A container may lack a temporary directory, and Windows restricts symbolic links.
-                LOG.info(
-                        "could not create a view of {} in {}: {}",
-                        directory,
-                        temporaryRoot,
-                        e.toString());
-                Path view = Files.createDirectory(directory.resolve(FALLBACK));
-                return fill(view, directory, tails, Files::createLink);
-            }
+            makeRoom.run();
+            fill(Files.createDirectory(view), directory, tails);
+            return new IntactView(view, true);
         } catch (IOException e) {
+            new IntactView(view, true).close();
             throw DataDirectory.unusable(directory, e);
         }
     }
 
-    private interface Linker {
-        void link(Path link, Path existing) throws IOException;
+    private static void fill(Path view, Path directory, List<TornTail> tails) throws IOException {
+        for (TornTail tail : tails) {
+            Path copy = Files.copy(tail.file(), view.resolve(tail.file().getFileName()));
+            try (RandomAccessFile file = new RandomAccessFile(copy.toFile(), "rw")) {
+                file.setLength(tail.offset());
+            }
+        }
+        for (Path file : DataDirectory.list(directory, ROCKSDB_FILES)) {
+            Path link = view.resolve(file.getFileName());
+            if (!Files.exists(link)) {
+                link(link, file);
+            }
+        }
     }
 
-    private static IntactView fill(Path view, Path directory, List<TornTail> tails, Linker linker)
-            throws IOException {
+    /** Some network file systems have no hard links, and Windows restricts symbolic links. */
+    private static void link(Path link, Path existing) throws IOException {
         try {
-            for (TornTail tail : tails) {
-                Path copy = Files.copy(tail.file(), view.resolve(tail.file().getFileName()));
-                try (RandomAccessFile file = new RandomAccessFile(copy.toFile(), "rw")) {
-                    file.setLength(tail.offset());
-                }
-            }
-            for (Path file : DataDirectory.list(directory, ROCKSDB_FILES)) {
-                Path link = view.resolve(file.getFileName());
-                if (!Files.exists(link)) {
-                    linker.link(link, file.toAbsolutePath());
-                }
-            }
-            return new IntactView(view, true);
-        } catch (IOException | RuntimeException e) {
-            delete(view);
-            throw e;
+            Files.createLink(link, existing);
+        } catch (IOException | UnsupportedOperationException _) {
+            Files.createSymbolicLink(link, existing.toAbsolutePath());
         }
     }
 

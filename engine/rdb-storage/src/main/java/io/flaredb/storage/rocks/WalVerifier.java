@@ -139,8 +139,13 @@ final class WalVerifier {
         if (manifestDamage != null) {
             throw damaged(manifestDamage);
         }
-        if (firstDefect != null && (synced > recovered || !(tracked || looksUnfinished))) {
+        if (firstDefect != null && synced > recovered) {
             throw damaged(firstDefect);
+        }
+        if (firstDefect != null && !tracked && !looksUnfinished) {
+            throw new DataCorruptionException(
+                    damaged(firstDefect).getMessage()
+                            + ". It is unknown whether it was synced; if an earlier release ran last and lost power, start that release once");
         }
         if (synced > recovered) {
             throw new DataCorruptionException(

@@ -20,13 +20,17 @@ import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.rocks.RocksStore;
 import io.flaredb.storage.rocks.WriteStallRetry;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import org.jspecify.annotations.Nullable;
@@ -99,6 +103,38 @@ final class DiskFullTest {
             }
         } finally {
             engine.close();
+        }
+    }
+
+    @Test
+    void opensWithATornWriteByReleasingTheReserve() throws Exception {
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS, ProcessRole.STORE)) {
+            assertThat(write(engine, 100)).isNull();
+        }
+        Path wal = Collections.max(DataDirectory.list(dataDir, "*.log"));
+        Files.write(wal, new byte[600], StandardOpenOption.APPEND);
+        disk.fillUpTo(0);
+
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
+            assertAcknowledgedWritesPresent(engine);
+        }
+    }
+
+    @Test
+    void missingSpaceIncludesWhatTheNextStartReserves() throws Exception {
+        long neededBytes = 1 << 20;
+        long freeBytes = 2 << 20;
+        long missingBytes;
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
+            disk.fillUpTo(freeBytes);
+            await().until(engine.replicas().diskSpace()::isLow);
+            missingBytes = engine.replicas().diskSpace().missingBytesFor(neededBytes);
+        }
+        disk.freeSpace();
+        disk.fillUpTo(freeBytes + missingBytes + (1 << 19)); // opening writes a few files
+
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS, ProcessRole.STORE)) {
+            assertThat(engine.replicas().diskSpace().missingBytesFor(neededBytes)).isZero();
         }
     }
 

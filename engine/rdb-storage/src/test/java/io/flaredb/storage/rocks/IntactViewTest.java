@@ -16,10 +16,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests where a view is made, and that it leaves nothing behind. */
 final class IntactViewTest {
     @TempDir Path directory;
-    @TempDir Path temporaryRoot;
     private Path wal;
     private byte[] intact;
 
@@ -32,39 +30,28 @@ final class IntactViewTest {
 
     @Test
     void intactDirectoryIsItsOwnView() {
-        try (IntactView view = IntactView.of(directory, temporaryRoot)) {
+        try (IntactView view = IntactView.of(directory, () -> {})) {
             assertThat(view.path()).isEqualTo(directory);
         }
         assertThat(wal).hasBinaryContent(intact);
     }
 
     @Test
-    void hidesTornWriteInATemporaryDirectory() throws IOException {
-        assertHidesTornWrite(temporaryRoot, temporaryRoot);
-        assertThat(temporaryRoot).isEmptyDirectory();
-    }
-
-    @Test
-    void hidesTornWriteWithoutATemporaryDirectory() throws IOException {
-        assertHidesTornWrite(temporaryRoot.resolve("absent"), directory);
-    }
-
-    @Test
     void deletesTheViewThatACrashLeftInTheDataDirectory() throws IOException {
         Files.write(wal, new byte[600], StandardOpenOption.APPEND);
-        Path abandoned = IntactView.of(directory, temporaryRoot.resolve("absent")).path();
+        Path abandoned = IntactView.of(directory, () -> {}).path();
 
-        IntactView.of(directory, temporaryRoot).close();
+        IntactView.of(directory, () -> {}).close();
 
         assertThat(abandoned).doesNotExist();
     }
 
-    private void assertHidesTornWrite(Path root, Path expectedParent) throws IOException {
+    @Test
+    void hidesTornWriteAndLeavesNothingBehind() throws IOException {
         Files.write(wal, new byte[600], StandardOpenOption.APPEND);
         List<Path> files = DataDirectory.list(directory, "*");
 
-        try (IntactView view = IntactView.of(directory, root)) {
-            assertThat(view.path()).hasParent(expectedParent);
+        try (IntactView view = IntactView.of(directory, () -> {})) {
             assertThat(view.path().resolve(wal.getFileName())).hasBinaryContent(intact);
             assertThat(view.path().resolve("CURRENT"))
                     .hasSameBinaryContentAs(directory.resolve("CURRENT"));

@@ -15,6 +15,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongUnaryOperator;
 import java.util.function.UnaryOperator;
 
 /**
@@ -48,15 +49,15 @@ public final class Format16Migration {
         if (engine.format() != 16) {
             return;
         }
-        markLogs(engine, engine.replicas().diskSpace().writableBytes());
+        markLogs(engine, engine.replicas().diskSpace()::missingBytesFor);
     }
 
-    static void markLogs(StorageEngine engine, long writableBytes) {
-        checkSpace(engine, writableBytes);
+    static void markLogs(StorageEngine engine, LongUnaryOperator missingBytesFor) {
+        checkSpace(engine, missingBytesFor);
         rewriteLogs(engine, Format16Migration::mark);
     }
 
-    private static void checkSpace(StorageEngine engine, long writableBytes) {
+    private static void checkSpace(StorageEngine engine, LongUnaryOperator missingBytesFor) {
         AtomicLong changedBytes = new AtomicLong();
         rewriteLogs(
                 engine,
@@ -67,10 +68,11 @@ public final class Format16Migration {
                     return stored;
                 });
         long neededBytes = 2 * changedBytes.get(); // in the WAL, and in the files of its flush
-        if (neededBytes > writableBytes) {
+        long missingBytes = missingBytesFor.applyAsLong(neededBytes);
+        if (missingBytes > 0) {
             throw new DataDirectoryUnusableException(
-                    "the upgrade of the store's data directory from format 16 needs %d MiB more free disk space; free that space and start again"
-                            .formatted(Math.ceilDiv(neededBytes - writableBytes, 1 << 20)));
+                    "the upgrade of the store's data directory from format 16 needs %d MiB more free disk space; free that space and start this release again"
+                            .formatted(Math.ceilDiv(missingBytes, 1 << 20)));
         }
     }
 

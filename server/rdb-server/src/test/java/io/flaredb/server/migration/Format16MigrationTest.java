@@ -52,14 +52,14 @@ class Format16MigrationTest {
 
     @Test
     void marksTheLoadsOfARestore() {
-        Format16Migration.markLogs(engine, Long.MAX_VALUE);
+        Format16Migration.markLogs(engine, _ -> 0);
 
         assertThat(loggedCommands()).isEqualTo(loads(true));
     }
 
     @Test
     void namesTheMissingDiskSpaceAndWritesNothing() {
-        assertThatThrownBy(() -> Format16Migration.markLogs(engine, 3 << 20))
+        assertThatThrownBy(() -> Format16Migration.markLogs(engine, needed -> needed - (3 << 20)))
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageContaining("needs 2 MiB more free disk space");
 

@@ -67,7 +67,6 @@ final class CommandSamples {
                     new RestoreStep.Load(List.of(new RestoreStep.Entry(KEY, 2, 3, VALUE))),
                     new RestoreStep.LoadExtensions(
                             List.of(new RawEntry(Namespace.of("etcd", "n").prefix(), VALUE))),
-                    new RestoreStep.LoadExtensions(List.of(), true),
                     new RestoreStep.Open());
 
     private static final List<CommandResult> RESULTS =

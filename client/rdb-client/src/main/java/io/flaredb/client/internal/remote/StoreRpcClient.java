@@ -373,7 +373,10 @@ record StoreRpcClient(
             long waitedNanos,
             RetryState state) {
         if (failed.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            return onRegionMissing(route, "does not serve the key-value API", state);
+            return onRegionMissing(
+                    route,
+                    "does not serve the key-value API, or is too old for this client",
+                    state);
         }
         if (ErrorClassifier.isDenial(failed.status())) { // the store is healthy
             return ErrorClassifier.ofRead(route.store(), failed);
