@@ -109,7 +109,8 @@ class PowerLossIT {
                 IntStream.range(0, 128).mapToObj(i -> "%04d".formatted(i).repeat(128)).toList();
         write("0:" + sectors.getFirst(), SYNC, "0:" + String.join("", sectors));
 
-        List<String> after = List.of(contentAfter(PowerLoss.SCATTERED).split("(?<=\\G.{512})"));
+        PowerLoss.SCATTERED.simulate(data(), watch(), new Random(2)); // loses many sectors
+        List<String> after = List.of(Files.readString(file()).split("(?<=\\G.{512})"));
 
         String zeros = "\0".repeat(512);
         assertThat(after).hasSameSizeAs(sectors).startsWith(sectors.getFirst()).contains(zeros);
