@@ -675,6 +675,7 @@ class RpcAccessTest {
         Bytes key = Bytes.utf8("app/split");
         try (FlareDb admin = javaClient("admin");
                 FlareDb alice = javaClient("alice")) {
+            admin.cluster().pauseScheduler("balance-replicas"); // It would compete with the merge.
             alice.raw().put(key, key);
             assertThatThrownBy(() -> alice.cluster().splitRegion(key))
                     .isInstanceOf(AccessDeniedException.class);

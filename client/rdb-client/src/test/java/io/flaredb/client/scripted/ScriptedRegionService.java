@@ -11,6 +11,8 @@ import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
@@ -30,6 +32,7 @@ public final class ScriptedRegionService extends FlareRegionGrpc.FlareRegionImpl
 
     public volatile @Nullable RegionError rejection;
     public volatile @Nullable Status failure;
+    public volatile Runnable beforeFailure = () -> {};
     public volatile Region region = Region.getDefaultInstance();
     public final List<Peer> checked =
             new CopyOnWriteArrayList<>(); // peers whose checksum was requested
@@ -42,6 +45,7 @@ public final class ScriptedRegionService extends FlareRegionGrpc.FlareRegionImpl
         Status failed = failure;
         if (failed != null) {
             requests.add(description);
+            beforeFailure.run();
             out.onError(failed.asRuntimeException());
             return;
         }
@@ -86,6 +90,16 @@ public final class ScriptedRegionService extends FlareRegionGrpc.FlareRegionImpl
                 out,
                 RemovePeerResponse.newBuilder().setRegionError(error()).build(),
                 RemovePeerResponse.getDefaultInstance());
+    }
+
+    @Override
+    public void mergeRegion(MergeRegionRequest request, StreamObserver<MergeRegionResponse> out) {
+        serve(
+                "merge " + request.getSourceRegionId(),
+                request.getContext(),
+                out,
+                MergeRegionResponse.newBuilder().setRegionError(error()).build(),
+                MergeRegionResponse.newBuilder().setRegion(region).build());
     }
 
     @Override

@@ -99,13 +99,13 @@ final class RangeChange {
                 moveReplicas(right, left.peerStoreIds());
             }
             return change(limit -> backend.mergeRegion(left, right.id(), limit));
-        } catch (RequestRejectedException e) {
+        } catch (RequestRejectedException | InvalidRequestException e) {
             List<RegionInfo> regions = regions();
             RegionInfo newLeft = require(regions, left.id());
             RegionInfo newRight = require(regions, right.id());
             if (attempts == 1
-                    || (newLeft.peerStoreIds().equals(left.peerStoreIds())
-                            && newRight.peerStoreIds().equals(right.peerStoreIds()))) {
+                    || (newLeft.epoch().confVersion() == left.epoch().confVersion()
+                            && newRight.epoch().confVersion() == right.epoch().confVersion())) {
                 throw e;
             }
             return alignAndMerge(newLeft, newRight, attempts - 1);

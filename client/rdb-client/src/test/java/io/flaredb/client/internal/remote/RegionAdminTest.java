@@ -3,12 +3,15 @@ package io.flaredb.client.internal.remote;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.scripted.ReplicatedFixture;
+import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.region.GetHashResponse;
 import io.grpc.Status;
+import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -62,6 +65,27 @@ class RegionAdminTest extends ReplicatedFixture {
         assertThatThrownBy(() -> db.cluster().addPeer(1, 2))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage("store 2 has a peer");
+    }
+
+    @Test
+    void mergeStartsAgainIfASchedulerHasMovedAReplicaMeanwhile() {
+        RegionRoute.Builder left = placement.routes.getFirst().toBuilder();
+        RegionRoute.Builder right = left.clone();
+        left.getRegionBuilder().setEndKey(ByteString.copyFromUtf8("m")).removePeers(2);
+        right.getRegionBuilder().setId(2).setStartKey(ByteString.copyFromUtf8("m"));
+        placement.routes = List.of(left.build(), right.build());
+        right.getRegionBuilder().removePeers(2).getEpochBuilder().setConfVersion(9);
+        List<RegionRoute> moved = List.of(left.build(), right.build());
+        firstRegions.failure = Status.INVALID_ARGUMENT.withDescription("the only replica");
+        firstRegions.beforeFailure =
+                () -> {
+                    placement.routes = moved;
+                    firstRegions.failure = null;
+                };
+
+        assertThat(db.cluster().mergeRegions(1, 2)).isEqualTo(1);
+
+        assertThat(firstRegions.requests).containsExactly("remove 3", "merge 2");
     }
 
     @Test
