@@ -289,8 +289,7 @@ public final class StoreNode implements AutoCloseable {
     /** Starts the replicas and the heartbeats. */
     public synchronized void start() {
         banDetector().checkBeforeStart(storedRegions());
-        requireRuntime()
-                .start(services.inconsistencies().getOrDefault(identity().storeId(), List.of()));
+        requireRuntime().start(services.inconsistencies());
         transactions.start();
         snapshotSteps.start();
     }

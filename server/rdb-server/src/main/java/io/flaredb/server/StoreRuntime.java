@@ -47,6 +47,7 @@ import io.flaredb.storage.meta.StoreIdentity;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -249,9 +250,9 @@ final class StoreRuntime {
     /**
      * Starts the replicas and the heartbeats.
      *
-     * @param inconsistencies the findings that the store's previous process has reported
+     * @param inconsistencies the findings that the placement driver has stored, by store ID
      */
-    void start(List<Inconsistency> inconsistencies) {
+    void start(Map<Long, List<Inconsistency>> inconsistencies) {
         expiry.start();
         regions.startAll(() -> consistency.start(inconsistencies), this::onRegionsChanged);
         changes.loop.repeat(Duration.ofSeconds(1), lifecycle::followLog); // if an event has failed

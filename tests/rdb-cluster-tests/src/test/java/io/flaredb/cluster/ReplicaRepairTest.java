@@ -204,6 +204,10 @@ final class ReplicaRepairTest {
         assertThat(running.keySet()).noneMatch(id -> Files.exists(quarantineOf(id)));
         restart(2, OPTIONS);
         assertThat(store(2).node().inconsistencies()).hasSize(1);
+        eventually()
+                .untilAsserted(() ->
+                        assertThat(db.cluster().regions().getFirst().problem())
+                                .contains("its replicas differ"));
 
         db.cluster().transferLeader(REGION, 1);
         db.cluster().forceRemovePeer(REGION, 2);

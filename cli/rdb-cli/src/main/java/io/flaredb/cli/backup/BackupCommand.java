@@ -90,7 +90,6 @@ public final class BackupCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            warnIfReplicasDiffer(db, output);
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
                     base == null
@@ -105,15 +104,6 @@ public final class BackupCommand extends CommandGroup {
                 reportOmittedKeys(info, output);
             }
             return ExitCode.OK;
-        }
-
-        private static void warnIfReplicasDiffer(FlareDb db, Output output) {
-            if (db.cluster().stores().stream()
-                    .flatMap(store -> store.stats().stream())
-                    .anyMatch(stats -> !stats.inconsistencies().isEmpty())) {
-                output.diagnostic(
-                        "warning: replicas differ, so this backup may have damaged data; keep the older backups, and run 'flaredb health'");
-            }
         }
 
         private BackupInfo create(FlareDb db, BackupOptions settings) {

@@ -283,7 +283,8 @@ public interface Cluster {
      *
      * <p>The check reads the entire region, so a large region needs a timeout of several minutes.
      * The client waits at most 10 s for a leader to start the check. The stores also run it in the
-     * background. After any check, a replica that differs from the majority is rebuilt.
+     * background. After any check, a replica that differs from the majority is rebuilt. If replicas
+     * differ and no majority agrees, the region rejects writes and linearizable reads.
      *
      * @throws RequestRejectedException if the store is embedded and therefore has only one replica
      */

@@ -36,6 +36,7 @@ public enum RejectionReason {
     RANGE_CHANGE(20, "the region is being split or merged"),
     CONFLICTING_CHANGE(200, "another change of the region is in progress"),
     REPLICA_INSTALL(500, "the replica is installing a snapshot of the region"),
+    REPLICAS_DIFFER(200, "the region's replicas differ"),
     RESTORE(100, "a backup is being restored"),
     NOT_WRITABLE(200, "the store cannot write to its disk"),
     SHUTTING_DOWN(20, "the store is shutting down");

@@ -5,6 +5,7 @@ import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.schedule.RegionLoad;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
@@ -58,7 +59,11 @@ public final class RegionStatsCache {
         }
     }
 
-    private record StoreReport(long nanos, boolean writable, Set<Long> leaderlessRegionIds) {}
+    private record StoreReport(
+            long nanos,
+            boolean writable,
+            Set<Long> leaderlessRegionIds,
+            List<Inconsistency> findings) {}
 
     private final Map<Long, LeaderReport> byRegion = new ConcurrentHashMap<>();
     private final Map<Long, StoreReport> byStore = new ConcurrentHashMap<>();
@@ -136,7 +141,8 @@ public final class RegionStatsCache {
                 new StoreReport(
                         nanoClock.getAsLong(),
                         heartbeat.getStats().getWritable(),
-                        Set.copyOf(heartbeat.getLeaderlessRegionIdsList())));
+                        Set.copyOf(heartbeat.getLeaderlessRegionIdsList()),
+                        heartbeat.getStats().getInconsistenciesList()));
     }
 
     /** Returns whether the region's leader has sent a heartbeat within the timeout. */
@@ -182,9 +188,26 @@ public final class RegionStatsCache {
                     .setProblem(
                             "it has no leader; a majority of its replicas on %s must be running and connected"
                                     .formatted(names(route.getRegion().getPeersList())));
+        } else if (isLeaderDisputed(route)) {
+            route.setHealth(RegionHealth.REGION_HEALTH_UNAVAILABLE)
+                    .setProblem(
+                            "its replicas differ and no majority agrees, so it rejects writes and linearizable reads");
         } else if (report != null) {
             addHealth(route, report, replicas);
         }
+    }
+
+    private boolean isLeaderDisputed(RegionRoute.Builder route) {
+        StoreReport store = byStore.get(route.getLeader().getStoreId());
+        Region region = route.getRegion();
+        return store != null
+                && store.findings().stream()
+                        .filter(each ->
+                                each.getRegionId() == region.getId() && !each.getRebuilding())
+                        .flatMap(each -> each.getDifferingStoreIdsList().stream())
+                        .anyMatch(id ->
+                                region.getPeersList().stream()
+                                        .anyMatch(peer -> peer.getStoreId() == id));
     }
 
     private boolean isLeaderless(RegionRoute.Builder route, @Nullable LeaderReport leader) {

@@ -65,7 +65,7 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
 
     final void checkCanChange() {
         checkNotMerging(region);
-        region.checkNotDisputed();
+        region.dispute().check();
         region.checkNotRestoring();
         region.space().checkSpaceForData();
     }

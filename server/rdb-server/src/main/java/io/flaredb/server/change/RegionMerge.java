@@ -152,7 +152,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         if (!storesOf(descriptor).equals(storesOf(right))) {
             throw notOnSameStores();
         }
-        source.checkNotDisputed();
+        source.dispute().check();
         source.checkNotRestoring();
         if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
             throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);

@@ -17,6 +17,7 @@ import io.flaredb.server.consistency.ReplicaComparison.Outcome;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.RegionId;
@@ -117,24 +118,36 @@ public final class ConsistencyChecker {
     /**
      * Starts the checks. Call it from any thread, before the registered replicas start.
      *
-     * @param previous the findings that the store's previous process has reported
+     * @param reported the findings that the placement driver has stored, by store ID
      */
-    public void start(List<Inconsistency> previous) {
-        for (Inconsistency report : previous) {
-            RegionPeer replica = regions.find(new RegionId(report.getRegionId()));
-            if (replica != null) {
-                findings.put(replica.id(), new Finding(0, loop.scheduler().nanoTime(), report));
-                if (!report.getRebuilding()) {
-                    replica.setDifferingStores(report.getDifferingStoreIdsList());
-                }
-            }
-        }
+    public void start(Map<Long, List<Inconsistency>> reported) {
+        reported.forEach((storeId, reports) -> reports.forEach(each -> resume(storeId, each)));
         publish();
         regions.observeChecksums(
                 (replica, result) -> loop.execute(() -> onChecksum(replica, result)));
         regions.setExportCheck((replica, receiverStoreId) ->
                 loop.submit(() -> new ExportCheck(loop, replica, receiverStoreId, this).start()));
         loop.schedule(REQUEST_INTERVAL, this::checkNextReplica);
+    }
+
+    /** A peer's finding also counts, because this store may have stopped before it had its own. */
+    private void resume(long storeId, Inconsistency report) {
+        RegionPeer replica = regions.find(new RegionId(report.getRegionId()));
+        if (replica == null) {
+            return;
+        }
+        List<Long> differing = report.getDifferingStoreIdsList();
+        if (storeId == replica.self().getStoreId()) {
+            findings.put(replica.id(), new Finding(0, loop.scheduler().nanoTime(), report));
+            if (!report.getRebuilding()) {
+                replica.dispute().decide(0, differing, false);
+            } else if (!engine.replicas().isInstalling(replica.id())) {
+                replica.dispute().suspect(differing); // it may still have the damaged data
+            }
+        } else if (!report.getRebuilding()
+                && RegionDescriptors.peerOn(replica.descriptor(), storeId) != null) {
+            replica.dispute().suspect(List.of(storeId));
+        }
     }
 
     /** Returns the unresolved findings, first those that need the operator. Thread-safe. */
@@ -168,14 +181,25 @@ public final class ConsistencyChecker {
         if (ready.isEmpty() || !regions.checksumWorker().isBelowRateLimit()) {
             return CompletableFuture.completedFuture(REQUEST_INTERVAL);
         }
-        // A fixed order would let regions whose checks fail starve the others.
-        RegionPeer replica = ready.get(loop.scheduler().random().nextInt(ready.size()));
+        RegionPeer replica = choose(ready);
         attemptNanos.put(replica.id(), nowNanos);
         return request(replica).thenApply(done -> REQUEST_INTERVAL);
     }
 
+    /**
+     * Replicas that reject requests get at least half of the checks. A fixed order would let
+     * regions whose checks fail starve the others.
+     */
+    private RegionPeer choose(List<RegionPeer> ready) {
+        var random = loop.scheduler().random();
+        List<RegionPeer> urgent = ready.stream().filter(each -> each.dispute().isOpen()).toList();
+        List<RegionPeer> candidates = urgent.isEmpty() || random.nextBoolean() ? ready : urgent;
+        return candidates.get(random.nextInt(candidates.size()));
+    }
+
     private boolean isDue(RegionPeer replica) {
         return findings.containsKey(replica.id())
+                || replica.dispute().isOpen()
                 || engine.applyState(replica.id()).isUncheckedCopy()
                 || (replica.descriptor().getPeersCount() > 1 && !verified.covers(replica.range()));
     }
@@ -221,7 +245,12 @@ public final class ConsistencyChecker {
         CompletableFuture<Verdict> verdict = comparisons.get(own);
         if (verdict == null) {
             verdict =
-                    new ReplicaComparison(loop, otherStores, replica, own)
+                    new ReplicaComparison(
+                                    loop,
+                                    otherStores,
+                                    replica,
+                                    own,
+                                    peer -> onDiffering(replica, own, peer))
                             .start()
                             .thenApply(outcome -> {
                                 onCompared(replica, own, outcome);
@@ -233,10 +262,24 @@ public final class ConsistencyChecker {
         return verdict;
     }
 
+    /** The verdict may have to wait for a slow peer, and the replica must not serve until then. */
+    private void onDiffering(RegionPeer replica, ChecksumResults.Result own, Peer peer) {
+        if (hasCheckedData(replica, own)) {
+            replica.dispute().suspect(own.index(), peer.getStoreId());
+        }
+    }
+
+    /** A snapshot may have replaced the data that was checked. */
+    private boolean hasCheckedData(RegionPeer replica, ChecksumResults.Result own) {
+        return regions.find(replica.id()) == replica
+                && engine.replicas().generation(replica.id()) == own.generation();
+    }
+
     private void onCompared(RegionPeer replica, ChecksumResults.Result own, Outcome outcome) {
         Objects.requireNonNull(verdicts.get(outcome.verdict())).increment();
         Finding known = findings.get(replica.id());
-        if (known != null && known.index() > own.index()) {
+        if ((known != null && known.index() > own.index())
+                || replica.dispute().isSuperseded(own.index())) {
             return;
         }
         if (outcome.verdict() == Verdict.CONSISTENT) {
@@ -247,7 +290,7 @@ public final class ConsistencyChecker {
         }
         if (outcome.verdict() == Verdict.CONSISTENT || outcome.verdict() == Verdict.UNCONFIRMED) {
             verified.add(own.bounds().range(), loop.scheduler().nanoTime());
-            replica.setDifferingStores(List.of());
+            replica.dispute().decide(own.index(), List.of(), false);
             if (known != null && !isRecentRebuild(known)) {
                 findings.remove(replica.id());
                 log.info("region {}: the replica agrees with the majority again", replica.id());
@@ -256,9 +299,11 @@ public final class ConsistencyChecker {
         } else if (outcome.verdict() != Verdict.INCOMPLETE) {
             // A split or merge may have moved the damage to another region.
             verified.remove(own.bounds().range());
-            // A snapshot may have replaced the data that was checked.
-            if (regions.find(replica.id()) == replica
-                    && engine.replicas().generation(replica.id()) == own.generation()) {
+            regions.all().stream()
+                    .filter(each -> !each.id().equals(replica.id()))
+                    .filter(each -> !each.range().intersect(own.bounds().range()).isEmpty())
+                    .forEach(each -> each.dispute().suspect(storeIds(outcome.differing())));
+            if (hasCheckedData(replica, own)) {
                 onDifference(replica, own.index(), outcome);
             }
         }
@@ -273,7 +318,7 @@ public final class ConsistencyChecker {
     private void onDifference(RegionPeer replica, long index, Outcome outcome) {
         boolean isMinority = outcome.verdict() == Verdict.MINORITY;
         List<Long> differing = storeIds(outcome.differing());
-        replica.setDifferingStores(differing);
+        replica.dispute().decide(index, differing, isMinority);
         List<Long> copies = storeIds(outcome.uncheckedCopies());
         String uncounted =
                 copies.isEmpty()
@@ -283,8 +328,8 @@ public final class ConsistencyChecker {
         String description =
                 (isMinority
                                 ? "its replica of region %s differs from the majority (%s), and is being rebuilt from it"
-                                : "its replica of region %s differs from %s, and no majority agrees%s; start any stopped"
-                                        + " store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
+                                : "its replica of region %s differs from %s, and no majority agrees%s, so the region"
+                                        + " rejects writes and linearizable reads; start any stopped store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
                         .formatted(replica.id(), describe(differing), uncounted);
         if (isMinority && !engine.replicas().hasAmpleSpace()) {
             description += "; the store may need more free disk space for that";

@@ -78,7 +78,7 @@ final class ExportCheck extends Procedure<Boolean> {
         boolean isExhausted =
                 committedChecks == MAX_CHECKS
                         || loop.scheduler().nanoTime() - commitDeadlineNanos >= 0;
-        if (!replica.differingStoreIds().isEmpty()) {
+        if (!replica.dispute().differingStoreIds().isEmpty()) {
             isConfirmed.complete(false);
         } else if (!canCheck() || (isExhausted && comparison.isDone())) {
             if (isConfirmed.complete(false) && replica.descriptor().getPeersCount() > 2) {

@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,21 +56,27 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
     private final StoreAdminClient otherStores;
     private final ChecksumResults.Result own;
     private final RegionPeer replica;
+    private final Consumer<Peer> onDiffering;
     private final List<Peer> peers;
     private final Map<Long, List<Peer>> peersByChecksum = new HashMap<>();
     private final List<Peer> uncheckedCopies = new ArrayList<>();
     private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
     private int responses;
 
+    /**
+     * @param onDiffering receives each peer that reports another checksum before the verdict
+     */
     ReplicaComparison(
             ControlLoop loop,
             StoreAdminClient otherStores,
             RegionPeer replica,
-            ChecksumResults.Result own) {
+            ChecksumResults.Result own,
+            Consumer<Peer> onDiffering) {
         super(loop, replica.id());
         this.otherStores = otherStores;
         this.replica = replica;
         this.own = own;
+        this.onDiffering = onDiffering;
         this.peers = replica.descriptor().getPeersList();
     }
 
@@ -111,6 +118,9 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
         List<Peer> agreeing =
                 peersByChecksum.computeIfAbsent(response.getChecksum(), _ -> new ArrayList<>());
         agreeing.add(peer);
+        if (response.getChecksum() != own.checksum().checksum() && !outcome.isDone()) {
+            onDiffering.accept(peer);
+        }
         if (response.getUncheckedCopy()) {
             uncheckedCopies.add(peer);
         }
@@ -128,7 +138,7 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
             return Verdict.CONSISTENT;
         }
         List<Long> storeIds = agreeing.stream().map(Peer::getStoreId).toList();
-        return isMajority(agreeing) && storeIds.containsAll(replica.differingStoreIds())
+        return isMajority(agreeing) && storeIds.containsAll(replica.dispute().opposingStoreIds())
                 ? Verdict.UNCONFIRMED
                 : Verdict.INCOMPLETE;
     }

@@ -182,6 +182,9 @@ public final class ExpiryScheduler implements AutoCloseable {
         long[] queued = new long[sources.size()];
         long[] lagMillis = new long[sources.size()];
         for (Map.Entry<RegionPeer, LedRegion> entry : led.entrySet()) {
+            if (entry.getKey().dispute().isOpen()) {
+                continue;
+            }
             detectStall(entry.getKey(), entry.getValue());
             long now = entry.getKey().clock().nowMillis();
             long committed = Math.min(now, loggedMillis(entry.getKey()));

@@ -434,7 +434,9 @@ public final class HeartbeatTask implements Runnable {
         leaderships.keySet().removeIf(id -> store.regions.find(id) == null);
         long cutoffMillis = clock.currentTimeMillis() - store.sessionTtl.toMillis();
         for (RegionPeer region : store.regions.all()) {
-            if (region.isLeader()
+            if (region.dispute().isOpen()) {
+                leaderships.remove(region.id()); // no client can retry or resolve its writes
+            } else if (region.isLeader()
                     && hasLedFor(store.sessionTtl, region)
                     && region.stateMachine().sessions().idleSinceMillis() < cutoffMillis) {
                 region.propose(new RaftCommand.ExpireSessions(cutoffMillis))

@@ -109,6 +109,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         KeyRange range = rangeOf(request.getStartKey(), request.getEndKey());
         RegionPeer first = firstRegion(request.getContext(), range);
         first.checkNotRestoring();
+        first.dispute().check();
         List<SnapshotHandle> waiting = waiting().map(Opening::handle).toList();
         Opening opening = new Opening(range, handle);
         Pending<Long> earlier = openings.get(opening);

@@ -237,6 +237,7 @@ public final class SnapshotParticipant implements AutoCloseable {
         }
         List<LeaderTenure> led = ledIn(range);
         led.forEach(each -> each.peer().checkNotRestoring());
+        led.forEach(each -> each.peer().dispute().check());
         long id = threads.random().nextLong();
         WriteHold hold = new WriteHold(range, scheduler, threads::nanoTime, this::onResumed);
         holds.put(id, hold);

@@ -101,10 +101,12 @@ public final class LeaderTenure {
 
     /**
      * Like {@link RegionPeer#propose(RaftCommand)}, but the entry has no effect if the term or the
-     * range has changed.
+     * range has changed, or if the replicas differ.
      */
     public CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return peer.proposer().proposeInState(state, epochVersion(), entry);
+        return peer.dispute().isOpen()
+                ? CompletableFuture.failedFuture(peer.dispute().rejection())
+                : peer.proposer().proposeInState(state, epochVersion(), entry);
     }
 
     void end() {

@@ -321,6 +321,7 @@ public final class PeerRegistry {
             }
             RegionPeer child = newPeer(descriptor, self);
             child.clock().resetTo(engine.applyState(id).regionTimeMillis());
+            child.dispute().inherit(replica.dispute());
             child.pins().inherit(replica.pins(), child.range());
             synchronized (splitLock) {
                 peers.put(id, child);
@@ -334,6 +335,7 @@ public final class PeerRegistry {
         @Override
         public void beforeMerge(RegionId sourceId) {
             RegionPeer source = Objects.requireNonNull(peers.get(sourceId));
+            replica.dispute().inherit(source.dispute());
             replica.pins().merge(replica.range(), source.pins(), source.range());
             replica.stateMachine().leaseCounts().absorb(source.stateMachine().leaseCounts());
             replica.clock()
@@ -384,7 +386,7 @@ public final class PeerRegistry {
                                 peer.pins(),
                                 installGate,
                                 receiverStoreId -> exportCheck.apply(peer, receiverStoreId),
-                                peer::differingStoreIds,
+                                peer.dispute()::differingStoreIds,
                                 new LocalNeighbors(peer),
                                 loop::signal));
         peer.checksums().setListener(result -> onChecksum.accept(peer, result));
@@ -435,6 +437,7 @@ public final class PeerRegistry {
         }
 
         leaders = Suppliers.memoize(this::indexLeaders);
+        peer.dispute().update();
         peer.tenure(); // ends the previous one
         onChange.accept(peer);
         changed.add(peer);

@@ -23,7 +23,6 @@ import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
-import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.traffic.RequestCounts;
@@ -59,7 +58,7 @@ public final class RegionPeer {
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
-    private volatile List<Long> differingStoreIds = List.of();
+    private final ReplicaDispute dispute = new ReplicaDispute(this);
     private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
 
@@ -245,34 +244,8 @@ public final class RegionPeer {
                 });
     }
 
-    /** Records the stores that contradict this replica. Empty if a majority has confirmed it. */
-    public void setDifferingStores(List<Long> storeIds) {
-        differingStoreIds = storeIds;
-    }
-
-    /**
-     * Returns the stores of the peers that contradict this replica. It is empty while this leader
-     * removes such a peer, because the removal may need a snapshot of this replica to commit.
-     */
-    public List<Long> differingStoreIds() {
-        List<RaftPeer> differing =
-                descriptor().getPeersList().stream()
-                        .filter(peer -> differingStoreIds.contains(peer.getStoreId()))
-                        .map(RegionDescriptors::raftPeer)
-                        .toList();
-        boolean isRemoving =
-                !differing.isEmpty()
-                        && isElected()
-                        && !query(RaftGroup::voters, differing).containsAll(differing);
-        return isRemoving ? List.of() : differing.stream().map(RaftPeer::storeId).toList();
-    }
-
-    /** Rejects a split or merge, whose result would forget the dispute and send snapshots. */
-    public void checkNotDisputed() {
-        if (!differingStoreIds().isEmpty()) {
-            throw new ChangeRejectedException(
-                    "the replicas of region " + id + " differ; see 'flaredb health'", null);
-        }
+    public ReplicaDispute dispute() {
+        return dispute;
     }
 
     /** Returns this replica's view of its Raft group. */
@@ -315,6 +288,9 @@ public final class RegionPeer {
      * @return fails with a {@link RegionException}
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
+        if (dispute.isOpen()) {
+            return CompletableFuture.failedFuture(dispute.rejection());
+        }
         CompletableFuture<?> gate = proposer.barrier().readGate();
         return gate == null
                 ? joinReadIndex(consistency)

@@ -77,7 +77,10 @@ public final class RegionProposer {
                     return gate.submit(proposal);
                 },
                 onComplete,
-                toResult);
+                applied -> {
+                    region.dispute().checkAcknowledgement();
+                    return toResult.apply(applied);
+                });
     }
 
     static boolean isPrepare(RaftCommand entry) {
@@ -101,6 +104,7 @@ public final class RegionProposer {
     }
 
     private CompletableFuture<ApplyResult> append(LeaderTenure tenure, RaftCommand command) {
+        region.dispute().check();
         return append(tenure.state(), new RaftCommand.InEpoch(tenure.epochVersion(), command));
     }
 

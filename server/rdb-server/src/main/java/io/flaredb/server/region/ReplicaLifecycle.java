@@ -585,7 +585,9 @@ public final class ReplicaLifecycle implements AutoCloseable {
             }
             edit.run();
         } catch (RuntimeException e) {
-            regions.start(copyOf(replica));
+            RegionPeer restarted = copyOf(replica);
+            restarted.dispute().inherit(replica.dispute());
+            regions.start(restarted);
             throw e;
         }
     }

@@ -51,6 +51,7 @@ record ReadHandler(
             RegionPeer region,
             long snapshotInstalls,
             long epochVersion,
+            boolean isStale,
             Footprint footprint,
             long overtakingFinishes) {
         /** Marks a get that is guarded like a read of several keys. */
@@ -65,6 +66,7 @@ record ReadHandler(
                             region,
                             snapshotInstalls,
                             epochVersion,
+                            isStale,
                             footprint,
                             count);
         }
@@ -115,6 +117,11 @@ record ReadHandler(
                 throw e;
             }
             checkNotRestoring();
+            if (isStale) {
+                region.dispute().checkStaleRead();
+            } else {
+                region.dispute().check();
+            }
             region.checkDataUnchanged(snapshotInstalls, epochVersion);
             if (footprint != Footprint.NONE
                     && !needsGuard()
@@ -370,6 +377,7 @@ record ReadHandler(
                 region,
                 region.metadata().snapshotInstallCount(),
                 epochVersion,
+                target.getStaleRead() && target.getSnapshotTimestamp() == 0,
                 allowsAnyReplica(target) ? Footprint.NONE : read.footprint(),
                 0);
     }

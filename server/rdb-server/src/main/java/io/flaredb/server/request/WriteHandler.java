@@ -281,6 +281,7 @@ record WriteHandler(
         try {
             LeaderTenure tenure = router.tenure(target);
             scope.checkWithin(tenure.peer());
+            tenure.peer().dispute().check();
             response = operation.apply(tenure);
         } catch (RuntimeException e) {
             request.fail(e);

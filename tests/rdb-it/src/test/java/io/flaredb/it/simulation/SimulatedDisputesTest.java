@@ -4,19 +4,31 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.SnapshotOpenRequest;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
 /** Replicas that differ while no majority agrees. */
 class SimulatedDisputesTest extends SimulatedScenario {
     private static final long FOREVER = Long.MAX_VALUE / 2;
+    private static final ByteString KEY = ByteString.copyFromUtf8("a");
+    private static final String REJECTION = "[replicas_differ]";
 
     private List<SimulatedStore> followersOf(RegionPeer leader) {
         return leader.descriptor().getPeersList().stream()
@@ -41,7 +53,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
 
     private void awaitDispute(String key) {
         complete(leaderOf(key).propose(new RaftCommand.ComputeHash(1)));
-        runUntil(() -> !leaderOf(key).differingStoreIds().isEmpty());
+        runUntil(() -> !leaderOf(key).dispute().differingStoreIds().isEmpty());
     }
 
     /** Makes the stopped replicas need a snapshot. */
@@ -57,6 +69,202 @@ class SimulatedDisputesTest extends SimulatedScenario {
         cluster.world.run(60 * SECOND);
         assertThat(count("snapshot installed")).isEqualTo(before);
         assertThat(count("replica rebuilt")).isZero();
+    }
+
+    private static RegionContext.Builder contextOf(RegionPeer replica) {
+        return RegionContext.newBuilder()
+                .setRegionId(replica.id().value())
+                .setRegionEpoch(replica.descriptor().getEpoch());
+    }
+
+    private <Q, R> CompletableFuture<R> sendOnce(
+            RegionPeer replica, KvMethod<Q, R> method, Q request) {
+        return cluster.storeOf(replica).node().handler().executeAsNode(method, request);
+    }
+
+    private CompletableFuture<?> write(RegionPeer leader) {
+        var request = CasPutRequest.newBuilder().setContext(contextOf(leader)).setKey(KEY);
+        return sendOnce(leader, KvMethod.CAS_PUT, request.build());
+    }
+
+    private CompletableFuture<CasGetResponse> read(RegionPeer replica, boolean isStale) {
+        var request =
+                CasGetRequest.newBuilder()
+                        .setContext(contextOf(replica).setStaleRead(isStale))
+                        .setKey(KEY);
+        return sendOnce(replica, KvMethod.CAS_GET, request.build());
+    }
+
+    private void assertRejects(RegionPeer leader) {
+        var open =
+                SnapshotOpenRequest.newBuilder()
+                        .setContext(contextOf(leader))
+                        .setHandleId(1)
+                        .setLifetimeMs(60_000);
+        for (CompletableFuture<?> response :
+                List.of(
+                        write(leader),
+                        read(leader, false),
+                        sendOnce(leader, KvMethod.SNAPSHOT_OPEN, open.build()))) {
+            assertThatThrownBy(() -> complete(response)).hasMessageContaining(REJECTION);
+        }
+    }
+
+    /** Stops a follower and damages the leader. Returns the stopped store. */
+    private SimulatedStore startDispute() {
+        RegionPeer leader = leaderOf("a");
+        SimulatedStore stopped = followersOf(leader).getFirst();
+        stopped.crash(FOREVER);
+        cluster.damage.inject(leader);
+        awaitDispute("a");
+        cluster.world.run(5 * SECOND);
+        return stopped;
+    }
+
+    private Runnable holdChecksums(SimulatedStore store) {
+        return hold(store.id(), kind -> kind.contains("checksum"));
+    }
+
+    private void awaitRepair() {
+        runUntil(() -> count("replica rebuilt") == 1 && !cluster.damage.isPending());
+        SimulationRun.awaitConvergence(cluster, List.of());
+    }
+
+    @Test
+    void everyLeaderServesOnlyStaleReadsUntilAMajorityAgrees() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    SimulatedStore stopped = startDispute();
+
+                    assertRejects(leaderOf("a"));
+                    lead("a", followersOf(leaderOf("a")).getLast().id());
+                    assertRejects(leaderOf("a"));
+                    assertThat(complete(read(leaderOf("a"), true)).getVersion()).isZero();
+
+                    stopped.restart();
+                    awaitRepair();
+                    assertThat(complete(read(leaderOf("a"), false)).getVersion()).isZero();
+                    complete(write(leaderOf("a")));
+                });
+    }
+
+    @Test
+    void regionKeepsRejectingAfterAllStoresHaveRestarted() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    startDispute();
+
+                    cluster.stores.stream()
+                            .filter(SimulatedStore::isUp)
+                            .forEach(store -> store.crash(SECOND));
+
+                    assertRejects(leaderOf("a"));
+                });
+    }
+
+    @Test
+    void leaderStopsAtTheFirstDifferingChecksumAndAcknowledgesNoWriteInFlight() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore slow = followersOf(leader).getFirst();
+                    holdChecksums(slow);
+                    Runnable receiveChecksum = holdChecksums(cluster.storeOf(leader));
+                    cluster.damage.inject(leader);
+                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
+                    stallApply("a", SECOND / 2);
+                    CompletableFuture<?> inFlight = write(leader);
+                    cluster.world.run(SECOND / 10);
+
+                    receiveChecksum.run();
+
+                    assertThatThrownBy(() -> complete(inFlight)).hasMessageContaining("in flight");
+                    assertRejects(leader);
+                    assertThat(cluster.storeOf(leader).node().inconsistencies()).isEmpty();
+                });
+    }
+
+    @Test
+    void childOfASplitDuringTheCheckRejectsToo() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    followers.getFirst().crash(FOREVER);
+                    List<Runnable> held =
+                            cluster.stores.stream()
+                                    .filter(SimulatedStore::isUp)
+                                    .map(this::holdChecksums)
+                                    .toList();
+                    cluster.damage.inject(leader);
+                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
+                    complete(split(" ")); // below the damaged key
+
+                    held.forEach(Runnable::run);
+                    runUntil(() -> !cluster.storeOf(leader).node().inconsistencies().isEmpty());
+
+                    assertThatThrownBy(() -> complete(write(leaderOf("a"))))
+                            .hasMessageContaining(REJECTION);
+                });
+    }
+
+    @Test
+    void checkWithoutResponsesDoesNotStopTheRegion() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    followersOf(leader).forEach(this::holdChecksums);
+                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
+
+                    for (int i = 0; i < 20; i++) {
+                        cluster.world.run(5 * SECOND);
+                        complete(write(leader));
+                    }
+                });
+    }
+
+    @Test
+    void leaseOutlastsADisputeThatTheOperatorEnds() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    RegionPeer leader = leaderOf("a");
+                    List<SimulatedStore> followers = followersOf(leader);
+                    removePeer("a", followers.getFirst().id());
+                    var grant =
+                            LeaseGrantRequest.newBuilder()
+                                    .setIdPrefix(ByteString.copyFromUtf8("a-prefix"))
+                                    .setTtlMs(10_000);
+                    ByteString lease =
+                            complete(send(KvMethod.LEASE_GRANT, grant.build(), "a")).getLeaseId();
+                    damage(followers.getLast(), "a");
+                    awaitDispute("a");
+                    cluster.world.run(60 * SECOND);
+                    assertRejects(leader);
+
+                    removePeer("a", followers.getLast().id());
+
+                    complete(write(leader));
+                    cluster.world.run(SECOND);
+                    var get = LeaseGetRequest.newBuilder().addLeaseIds(lease).build();
+                    assertThat(complete(send(KvMethod.LEASE_GET, get, "a")).getLeases(0).getTtlMs())
+                            .isPositive();
+                    cluster.world.run(30 * SECOND);
+                    assertThat(complete(send(KvMethod.LEASE_GET, get, "a")).getLeases(0).getTtlMs())
+                            .isZero();
+                });
     }
 
     @Test
@@ -99,12 +307,12 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     lagging.crash(FOREVER);
                     compactLog("a");
                     cluster.damage.inject(leader);
-                    assertThat(leader.differingStoreIds()).isEmpty();
+                    assertThat(leader.dispute().differingStoreIds()).isEmpty();
 
                     lagging.restart();
 
                     assertNothingIsCopied();
-                    assertThat(leader.differingStoreIds()).hasSize(1);
+                    assertThat(leader.dispute().differingStoreIds()).hasSize(1);
                 });
     }
 
@@ -229,7 +437,8 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     healthy.restart();
 
                     assertNothingIsCopied();
-                    assertThat(leaderOf("a").differingStoreIds()).containsExactly(healthy.id());
+                    assertThat(leaderOf("a").dispute().differingStoreIds())
+                            .containsExactly(healthy.id());
                 });
     }
 
@@ -363,7 +572,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
 
                     runUntil(() ->
                             count("snapshot installed") == 1
-                                    && leader.differingStoreIds().isEmpty());
+                                    && leader.dispute().differingStoreIds().isEmpty());
                     put("a");
                 });
     }
