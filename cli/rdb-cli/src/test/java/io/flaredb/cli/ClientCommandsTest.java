@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.flaredb.rpc.version.ClusterVersion;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.file.Files;
@@ -467,6 +468,40 @@ class ClientCommandsTest {
                 CliRun.flaredb(
                         "--endpoints", "127.0.0.1:1", "raw", "get", "near", "--endpoints", pd);
         assertThat(run.out()).isEqualTo("n\n");
+    }
+
+    @Test
+    void casScanOfSeveralPagesPrintsOneState() {
+        byte[] value = "v".repeat(2_200_000).getBytes(UTF_8); // two exceed a page
+        for (String key : List.of("pages/a", "pages/b", "pages/c")) {
+            assertThat(
+                            CliRun.flaredb(
+                                            env,
+                                            value,
+                                            "cas",
+                                            "put",
+                                            key,
+                                            "--expect=any",
+                                            "--value-file",
+                                            "-")
+                                    .err())
+                    .isEmpty();
+        }
+        var out =
+                new ByteArrayOutputStream() {
+                    @Override
+                    public synchronized void write(byte[] bytes, int offset, int length) {
+                        if (size() == 0) {
+                            text("cas delete --prefix pages/");
+                        }
+                        super.write(bytes, offset, length);
+                    }
+                };
+
+        assertThat(CliRun.writingTo(out, env, words("cas scan --prefix pages/")).err()).isEmpty();
+
+        assertThat(out.toString(UTF_8).lines().count()).isEqualTo(3);
+        assertSucceeds("0\n", words("cas count --prefix pages/"));
     }
 
     @Test

@@ -70,10 +70,12 @@ public interface AsyncCasKv {
     CompletableFuture<VersionedValue> update(
             Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry);
 
-    /** Reads the first entries of a range. See {@link AsyncRawKv#scan(KeyRange, int)}. */
+    /** Reads the first entries of a range. See {@link CasKv#scan(KeyRange, int)}. */
     CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit);
 
-    /** Reads the entries of a range. See {@link AsyncRawKv#scan(KeyRange, ScanOptions)}. */
+    /**
+     * Reads the entries of a range into memory, from a single point in time and within one timeout.
+     */
     CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options);
 
     /** Counts the keys in a range. See {@link CasKv#count}. */

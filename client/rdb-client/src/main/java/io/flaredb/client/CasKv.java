@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -20,8 +21,15 @@ import java.util.function.Function;
  * <p>A key can have a time to live or belong to a lease; see {@link Expiry}. A write without an
  * expiry argument keeps the expiry that the key has.
  *
- * <p>Size limits, consistency, timeouts, errors, retries, interrupts and thread safety are the same
- * as in {@link RawKv}.
+ * <p>{@link #batchGet}, {@link #count}, {@link #forEach} and the scans that return a list are
+ * linearizable: the result is the state at one moment during the call, in all regions. A result of
+ * several pages or regions is validated by reading its versions again. If writes keep invalidating
+ * it, the call reads a snapshot, which needs the Placement Driver and briefly pauses the writes of
+ * those regions. If that fails, it throws {@link UnavailableException}. The scans that return an
+ * {@link Iterable} are cursors, which read each page at a different time.
+ *
+ * <p>Size limits, timeouts, errors, retries, interrupts and thread safety are the same as in {@link
+ * RawKv}.
  */
 public interface CasKv {
     /**
@@ -157,7 +165,12 @@ public interface CasKv {
     /** Like {@link #update(Bytes, Function)}, but also sets or clears the key's {@link Expiry}. */
     VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry);
 
-    /** Reads the first entries of a range into memory. See {@link RawKv#scan(KeyRange, int)}. */
+    /**
+     * Reads the first entries of a range into memory, from a single point in time.
+     *
+     * @param limit the maximum number of entries to return; 0 or more
+     * @return an unmodifiable list
+     */
     List<VersionedEntry> scan(KeyRange range, int limit);
 
     /** Calls {@link #scan(KeyRange, ScanOptions)} with {@link ScanOptions#DEFAULT}. */
@@ -166,17 +179,30 @@ public interface CasKv {
     }
 
     /**
-     * Returns the entries of a range, reading them page by page during iteration. A keys-only scan
-     * includes the versions. See {@link RawKv#scan(KeyRange, ScanOptions)}.
+     * Returns a cursor over a range, which reads page by page during iteration. It can see a part
+     * of a transaction, also if it has a limit; {@link #forEach} cannot. A keys-only scan includes
+     * the versions. See {@link RawKv#scan(KeyRange, ScanOptions)}.
      */
     Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options);
 
-    /** Counts the keys in a range. See {@link RawKv#count}. */
+    /**
+     * Passes the entries of a range to an action, from a single point in time and with bounded
+     * memory. A result of more than about 4 MiB or 30,000 entries is streamed from a snapshot,
+     * which stays open until the method returns. Each page has its own timeout.
+     *
+     * @param action runs on the calling thread. Its exception ends the scan and is rethrown.
+     */
+    void forEach(KeyRange range, ScanOptions options, Consumer<VersionedEntry> action);
+
+    /**
+     * Counts the keys in a range at a single point in time, without transferring them. The cost is
+     * proportional to the number of keys, and each page has its own timeout.
+     */
     long count(KeyRange range);
 
     /**
-     * Reads several keys with their versions. The limits and guarantees of {@link RawKv#batchGet}
-     * apply.
+     * Reads several keys with their versions, from a single point in time. The limits of {@link
+     * RawKv#batchGet} apply.
      *
      * @return the keys that exist with their versions and values, in the order of {@code keys}
      */
@@ -186,6 +212,9 @@ public interface CasKv {
      * Returns a view of this key space whose reads are spread over all replicas. See {@link
      * RawKv#stale}. It is safe to write with a version from a stale read: an outdated version
      * causes a conflict.
+     *
+     * <p>Stale reads are not validated. Only each page is from a single point in time, so a result
+     * can contain a part of a transaction that spans pages or regions.
      */
     CasKv stale();
 

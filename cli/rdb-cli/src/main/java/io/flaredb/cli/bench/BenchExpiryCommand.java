@@ -11,6 +11,7 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.ScanOptions;
 import java.time.Duration;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -56,7 +57,8 @@ final class BenchExpiryCommand extends ClientCommand {
                                 .async()
                                 .put(Bytes.utf8(prefix + i), VALUE, Expiry.after(until(deadline))));
         Sleeper.sleep(Duration.ofNanos(deadline - System.nanoTime()));
-        while (!db.cas().scan(range, 1).isEmpty()) {
+        // A cursor, because a consistent scan could pause the deletions that are being measured.
+        while (db.cas().scan(range, ScanOptions.DEFAULT.withLimit(1)).iterator().hasNext()) {
             if (System.nanoTime() - deadline > MAX_DELAY.toNanos()) {
                 throw new CommandException(
                         ExitCode.FAILED,

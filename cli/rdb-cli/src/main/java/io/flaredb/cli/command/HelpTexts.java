@@ -6,9 +6,5 @@ public final class HelpTexts {
 
     public static final String REGION = "The region ID, as shown by 'region list'.";
 
-    public static final String COUNT =
-            "%nThe stores count the keys page by page. The result is exact unless keys in the range"
-                    + " are created or deleted concurrently.";
-
     private HelpTexts() {}
 }

@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.StringJoiner;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.ITypeConverter;
@@ -48,6 +49,9 @@ import picocli.CommandLine.TypeConversionException;
             CasBatchCommand.class
         })
 public final class CasCommand extends CommandGroup {
+    private static final String CONSISTENCY_HELP =
+            "%nThe result is from a single point in time, unless --stale is given.";
+
     private static final String EXPIRY_COLUMN_HELP =
             "A key that expires has a further column, such as 'ttl 9.873s' or 'lease ID'.";
 
@@ -274,6 +278,7 @@ public final class CasCommand extends CommandGroup {
                         + " prints the key and the version. Use -o json or --encoding hex if the data"
                         + " may contain tabs or line breaks.",
                 EXPIRY_COLUMN_HELP,
+                CONSISTENCY_HELP,
                 "%nExamples:",
                 "  flaredb cas scan --prefix lock/ --keys-only",
                 "  flaredb cas scan --prefix job/ --reverse --limit 1"
@@ -284,16 +289,18 @@ public final class CasCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            Iterable<VersionedEntry> entries =
-                    stale.cas(db).scan(scan.range(options), scan.scanOptions());
-            return printEntries(entries, !scan.isKeysOnly(), output);
+            KeyRange range = scan.range(options);
+            return printEntries(
+                    print -> stale.cas(db).forEach(range, scan.scanOptions(), print),
+                    !scan.isKeysOnly(),
+                    output);
         }
     }
 
     @Command(
             name = "count",
             description = "Count the keys in a range, or all keys.",
-            footer = {HelpTexts.COUNT, "%nExample:", "  flaredb cas count --prefix lock/"})
+            footer = {CONSISTENCY_HELP, "%nExample:", "  flaredb cas count --prefix lock/"})
     static final class Count extends ClientCommand {
         @Mixin private RangeOptions range;
         @Mixin private StaleOption stale;
@@ -323,7 +330,7 @@ public final class CasCommand extends CommandGroup {
             List<Bytes> names = keys.stream().map(key -> options.decode("KEY", key)).toList();
             List<VersionedEntry> entries = new ArrayList<>();
             db.cas().batchGet(names).forEach((key, found) -> entries.add(toEntry(key, found)));
-            return printEntries(entries, true, output);
+            return printEntries(entries::forEach, true, output);
         }
     }
 
@@ -361,8 +368,8 @@ public final class CasCommand extends CommandGroup {
     }
 
     private static ExitCode printEntries(
-            Iterable<VersionedEntry> entries, boolean withValues, Output output) {
-        return output.entries(
+            Consumer<Consumer<VersionedEntry>> entries, boolean withValues, Output output) {
+        return output.entriesFrom(
                 entries,
                 entry -> toLine(entry, withValues, output),
                 entry -> toJson(entry, withValues));

@@ -134,7 +134,12 @@ public final class RawCommand extends CommandGroup {
     @Command(
             name = "count",
             description = "Count the keys in a range, or all keys.",
-            footer = {HelpTexts.COUNT, "%nExample:", "  flaredb raw count --prefix user/"})
+            footer = {
+                "%nThe stores count the keys page by page. The result is exact unless keys in the range"
+                        + " are created or deleted concurrently.",
+                "%nExample:",
+                "  flaredb raw count --prefix user/"
+            })
     static final class Count extends ClientCommand {
         @Mixin private RangeOptions range;
         @Mixin private StaleOption stale;

@@ -5,6 +5,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -90,22 +92,27 @@ public final class Output {
      */
     public <E> ExitCode entries(
             Iterable<E> entries, Function<E, String> toLine, Function<E, ?> toJson) {
+        return entriesFrom(entries::forEach, toLine, toJson);
+    }
+
+    /** Like {@link #entries}, for a source that passes each entry to an action. */
+    public <E> ExitCode entriesFrom(
+            Consumer<Consumer<E>> source, Function<E, String> toLine, Function<E, ?> toJson) {
         if (isJson()) {
             List<Object> all = new ArrayList<>();
-            entries.forEach(entry -> all.add(toJson.apply(entry)));
+            source.accept(entry -> all.add(toJson.apply(entry)));
             json(new Listing(all, all.size()));
             return ExitCode.OK;
         }
-        int uncheckedChars = 0;
-        for (E entry : entries) {
+        AtomicInteger uncheckedChars = new AtomicInteger();
+        source.accept(entry -> {
             String line = toLine.apply(entry);
             line(line);
-            uncheckedChars += line.length();
-            if (uncheckedChars >= CHARS_PER_CHECK) {
+            if (uncheckedChars.addAndGet(line.length()) >= CHARS_PER_CHECK) {
                 finish();
-                uncheckedChars = 0;
+                uncheckedChars.set(0);
             }
-        }
+        });
         return ExitCode.OK;
     }
 

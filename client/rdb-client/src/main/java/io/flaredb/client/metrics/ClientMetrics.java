@@ -26,6 +26,13 @@ public interface ClientMetrics {
     default void requestRetried() {}
 
     /**
+     * A scan, count or batch get of CAS keys is being repeated, because writes have invalidated it.
+     *
+     * @param inSnapshot whether it falls back to a snapshot
+     */
+    default void readRepeated(boolean inSnapshot) {}
+
+    /**
      * The client has changed its route to a server.
      *
      * @param relayed true if the new route leads through another server, and false if it is direct

@@ -29,6 +29,8 @@ public final class MicrometerMetrics implements ClientMetrics {
     private final Tags tags;
     private final LongAdder inFlight = new LongAdder();
     private final Counter retries;
+    private final Counter readRepeats;
+    private final Counter readFallbacks;
     private final Counter routeFallbacks;
     private final Counter routeRecoveries;
     private final Counter lostLeases;
@@ -53,6 +55,12 @@ public final class MicrometerMetrics implements ClientMetrics {
                         "flaredb.client.leases.lost",
                         "Automatically renewed leases that were lost");
         this.retries = counter("flaredb.client.retries", "Requests that were retried or hedged");
+        this.readRepeats =
+                counter(
+                        "flaredb.client.read.repeats",
+                        "Reads that were repeated after a failed validation");
+        this.readFallbacks =
+                counter("flaredb.client.read.fallbacks", "Reads that fell back to a snapshot");
         this.routeFallbacks =
                 counter(
                         "flaredb.client.route.fallbacks",
@@ -89,6 +97,11 @@ public final class MicrometerMetrics implements ClientMetrics {
     @Override
     public void requestRetried() {
         retries.increment();
+    }
+
+    @Override
+    public void readRepeated(boolean inSnapshot) {
+        (inSnapshot ? readFallbacks : readRepeats).increment();
     }
 
     @Override

@@ -114,12 +114,18 @@ public final class AsyncTypedKv<V> {
         return Futures.started(() -> cas.count(mapper.range()));
     }
 
-    /** Reads the entries of the view into memory, up to the limit of the options. */
+    /**
+     * Reads the entries of the view into memory, from a single point in time and up to the limit of
+     * the options.
+     */
     public CompletableFuture<List<TypedEntry<V>>> scan(ScanOptions options) {
         return scan("", "", options);
     }
 
-    /** Reads entries into memory. See {@link TypedKv#scan(String, String, ScanOptions)}. */
+    /**
+     * Like {@link #scan(ScanOptions)}, between two keys. An empty bound selects the start or the
+     * end of the view.
+     */
     public CompletableFuture<List<TypedEntry<V>>> scan(
             String startInclusive, String endExclusive, ScanOptions options) {
         return map(

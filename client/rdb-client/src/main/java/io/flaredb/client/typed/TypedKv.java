@@ -178,7 +178,11 @@ public final class TypedKv<V> {
         return cas.count(mapper.range());
     }
 
-    /** Returns all entries in key order, reading them page by page during iteration. */
+    /**
+     * Returns a cursor over all entries in key order. It reads each page at a different time, so it
+     * can see a part of a transaction. {@link AsyncTypedKv#scan(ScanOptions)} and {@link #at} read
+     * a single point in time.
+     */
     public Iterable<TypedEntry<V>> scan() {
         return scan(ScanOptions.DEFAULT);
     }
@@ -189,8 +193,8 @@ public final class TypedKv<V> {
     }
 
     /**
-     * Returns the entries between two keys. An empty bound selects the start or the end of the
-     * view. See {@link CasKv#scan(KeyRange, ScanOptions)}.
+     * Returns a cursor over the entries between two keys. An empty bound selects the start or the
+     * end of the view. See {@link CasKv#scan(KeyRange, ScanOptions)}.
      */
     public Iterable<TypedEntry<V>> scan(
             String startInclusive, String endExclusive, ScanOptions options) {

@@ -22,6 +22,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -150,7 +151,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         });
     }
 
-    private static CasHeader casHeader(Bytes key, EntryCursor cursor, int size) {
+    static CasHeader casHeader(Bytes key, EntryCursor cursor, int size) {
         return CasRecord.header(
                 key, cursor.valuePrefix(Math.min(CasRecord.MAX_HEADER_BYTES, size)));
     }
@@ -200,6 +201,16 @@ final class KvReader implements CasEvaluator.CommittedState {
 
     /** Counts the keys of one page. */
     static CountPage count(EntrySnapshot source, ColumnFamily family, KeyRange range, int limit) {
+        return count(source, family, range, limit, (_, _) -> {});
+    }
+
+    /** Also passes the cursor at each counted key, and the size of its value, to a visitor. */
+    static CountPage count(
+            EntrySnapshot source,
+            ColumnFamily family,
+            KeyRange range,
+            int limit,
+            ObjIntConsumer<EntryCursor> visitor) {
         if (limit < 1) {
             throw new IllegalArgumentException(
                     "count limit is " + limit + "; it must be at least 1");
@@ -211,7 +222,9 @@ final class KvReader implements CasEvaluator.CommittedState {
                 if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
                     return new CountPage(count, Bytes.wrap(cursor.key()));
                 }
-                skippedBytes += cursor.valueSize();
+                int size = cursor.valueSize();
+                skippedBytes += size;
+                visitor.accept(cursor, size);
             }
         }
         return new CountPage(count, null);

@@ -68,7 +68,15 @@ public record RegionMetadata(
 
     /** Reads a region's applied index, which is 0 if it has applied nothing. */
     public static long readAppliedIndex(EntrySnapshot snapshot, RegionId region) {
-        StateKey key = new StateKey(region, Kind.APPLIED_INDEX);
+        return readU64(snapshot, new StateKey(region, Kind.APPLIED_INDEX));
+    }
+
+    /** Reads a region's {@link ApplyState#versionFloor}. */
+    public static long readVersionFloor(EntrySnapshot snapshot, RegionId region) {
+        return readU64(snapshot, new StateKey(region, Kind.VERSION_FLOOR));
+    }
+
+    private static long readU64(EntrySnapshot snapshot, StateKey key) {
         byte[] stored = snapshot.get(ColumnFamily.RAFT_STATE, Bytes.wrap(key.encode()));
         return stored == null ? 0 : StateValue.toU64(key, stored);
     }

@@ -45,6 +45,8 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.engine.VersionFloorReader.FlooredPage;
+import io.flaredb.storage.engine.VersionFloorReader.VersionCount;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -116,6 +118,33 @@ public final class ResponseMapper {
         if (page.resumeKey() != null) {
             response.setResumeKey(toProto(page.resumeKey()));
         }
+        return response.build();
+    }
+
+    public static CasScanResponse casScan(
+            FlooredPage<ScanPage<CasEntry>> read, LongSupplier clock) {
+        return casScan(read.page(), clock).toBuilder().setVersionFloor(read.versionFloor()).build();
+    }
+
+    public static CasBatchGetResponse casBatchGet(
+            FlooredPage<BatchPage<CasEntry>> read, LongSupplier clock) {
+        return casBatchGet(read.page(), clock).toBuilder()
+                .setVersionFloor(read.versionFloor())
+                .build();
+    }
+
+    public static CasBatchGetResponse withoutValues(CasBatchGetResponse page) {
+        var response = page.toBuilder();
+        response.getEntriesBuilderList().forEach(entry -> entry.clearValue());
+        return response.build();
+    }
+
+    public static CountResponse count(FlooredPage<VersionCount> read) {
+        var response = count(read.page().count()).toBuilder();
+        response.getVersionsBuilder()
+                .setVersionFloor(read.versionFloor())
+                .setVersionSum(read.page().versionSum())
+                .setKeysAboveFloor(read.page().keysAboveFloor());
         return response.build();
     }
 

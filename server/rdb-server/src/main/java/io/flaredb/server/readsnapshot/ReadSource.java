@@ -10,7 +10,9 @@ import io.flaredb.storage.engine.KvView;
 import io.flaredb.storage.engine.PinnedView;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.engine.VersionFloorReader;
 import java.util.Set;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 
@@ -64,8 +66,23 @@ public record ReadSource(StorageEngine engine) {
     public <R> Function<RegionPeer, R> bind(RegionContext target, Function<View, R> query) {
         long timestamp = target.getSnapshotTimestamp();
         return timestamp == 0
-                ? region -> query.apply(new View(engine, region.range(), region.clock()::nowMillis))
+                ? region -> query.apply(liveView(region))
                 : region -> readPin(region, timestamp, query);
+    }
+
+    /** Like the other overload, for a query that also reads the version floor of live data. */
+    public <R> Function<RegionPeer, R> bind(
+            RegionContext target,
+            BiFunction<View, VersionFloorReader, R> live,
+            Function<View, R> pinned) {
+        return target.getSnapshotTimestamp() == 0
+                ? region ->
+                        live.apply(liveView(region), new VersionFloorReader(engine, region.id()))
+                : bind(target, pinned);
+    }
+
+    private View liveView(RegionPeer region) {
+        return new View(engine, region.range(), region.clock()::nowMillis);
     }
 
     private static <R> R readPin(RegionPeer region, long timestamp, Function<View, R> query) {

@@ -48,10 +48,8 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
-import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasValue;
-import io.flaredb.storage.engine.KvView;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.HashMap;
@@ -97,13 +95,7 @@ final class KvOperations {
         register(
                 KvMethod.RAW_DELETE_RANGE,
                 request -> deleteRange(request, Command.RawDeleteRange::new));
-        register(
-                KvMethod.RAW_COUNT,
-                request ->
-                        count(
-                                request,
-                                (data, range) -> data.count(range, COUNT_PAGE_KEYS),
-                                _ -> Footprint.NONE));
+        register(KvMethod.RAW_COUNT, this::rawCount);
         register(KvMethod.COMPARE_AND_SWAP, this::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
         register(KvMethod.CAS_PUT, this::casPut);
@@ -117,13 +109,7 @@ final class KvOperations {
         register(
                 KvMethod.CAS_DELETE_RANGE,
                 request -> deleteRange(request, Command.CasDeleteRange::new));
-        register(
-                KvMethod.CAS_COUNT,
-                request ->
-                        count(
-                                request,
-                                (data, range) -> data.countVersioned(range, COUNT_PAGE_KEYS),
-                                Footprint::reading));
+        register(KvMethod.CAS_COUNT, this::casCount);
         register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
     }
 
@@ -339,6 +325,9 @@ final class KvOperations {
         Function<RegionPeer, CasScanResponse> read =
                 source.bind(
                         request.getContext(),
+                        (view, live) ->
+                                ResponseMapper.casScan(
+                                        live.scan(view.clip(scan)), view.timeMillis()),
                         view ->
                                 ResponseMapper.casScan(
                                         view.data().scanVersioned(view.clip(scan)),
@@ -350,16 +339,21 @@ final class KvOperations {
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
         List<Bytes> keys = KvRequestValidator.keys(request.getKeysList());
+        Function<RegionPeer, CasBatchGetResponse> read =
+                source.bind(
+                        request.getContext(),
+                        (view, live) ->
+                                ResponseMapper.casBatchGet(
+                                        live.getAll(keys, maxResponseBytes), view.timeMillis()),
+                        view ->
+                                ResponseMapper.casBatchGet(
+                                        view.data().getAllVersioned(keys, maxResponseBytes),
+                                        view.timeMillis()));
         return new Read<>(
                 new KeyScope.Keys(keys),
                 request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
                 null,
-                source.bind(
-                        request.getContext(),
-                        view ->
-                                ResponseMapper.casBatchGet(
-                                        view.data().getAllVersioned(keys, maxResponseBytes),
-                                        view.timeMillis())),
+                request.getKeysOnly() ? read.andThen(ResponseMapper::withoutValues) : read,
                 Footprint.reading(keys));
     }
 
@@ -372,21 +366,32 @@ final class KvOperations {
                 result -> ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
     }
 
-    private KvOperation<CountResponse> count(
-            CountRequest request,
-            BiFunction<KvView, KeyRange, CountPage> counter,
-            Function<KeyRange, Footprint> footprint) {
+    private KvOperation<CountResponse> rawCount(CountRequest request) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
-        return new Read<>(
-                        new KeyScope.ScanRange(range, false),
-                        request.getSerializedSize(),
-                        null,
-                        source.bind(
-                                request.getContext(),
-                                view ->
-                                        ResponseMapper.count(
-                                                counter.apply(view.data(), view.clip(range)))),
-                        footprint.apply(range))
+        Function<RegionPeer, CountResponse> read =
+                source.bind(
+                        request.getContext(),
+                        view ->
+                                ResponseMapper.count(
+                                        view.data().count(view.clip(range), COUNT_PAGE_KEYS)));
+        var scope = new KeyScope.ScanRange(range, false);
+        return new Read<>(scope, request.getSerializedSize(), null, read).scanning(COUNT_PAGE_KEYS);
+    }
+
+    private KvOperation<CountResponse> casCount(CountRequest request) {
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        Function<RegionPeer, CountResponse> read =
+                source.bind(
+                        request.getContext(),
+                        (view, live) ->
+                                ResponseMapper.count(live.count(view.clip(range), COUNT_PAGE_KEYS)),
+                        view ->
+                                ResponseMapper.count(
+                                        view.data()
+                                                .countVersioned(
+                                                        view.clip(range), COUNT_PAGE_KEYS)));
+        var scope = new KeyScope.ScanRange(range, false);
+        return new Read<>(scope, request.getSerializedSize(), null, read, Footprint.reading(range))
                 .scanning(COUNT_PAGE_KEYS);
     }
 

@@ -9,15 +9,20 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.consistency.SharedSnapshot;
 import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.internal.operation.StreamingScan;
 import io.flaredb.client.internal.spi.WriteOutcomes;
+import io.flaredb.net.flow.Futures;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.Executor;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -97,6 +102,27 @@ public final class BlockingCasClient extends BlockingReader<VersionedValue, Vers
     @Override
     public void deleteRange(KeyRange range) {
         FutureWaiter.write(direct.deleteRange(range), WriteOutcomes::written, executor);
+    }
+
+    @Override
+    public void forEach(KeyRange range, ScanOptions options, Consumer<VersionedEntry> action) {
+        StreamingScan scan = direct.streamingScan(range, options);
+        if (scan == null) {
+            scan(range, options).forEach(action);
+            return;
+        }
+        Optional<List<VersionedEntry>> small = FutureWaiter.read(scan.readIfSmall());
+        if (small.isPresent()) {
+            small.get().forEach(action);
+            return;
+        }
+        SharedSnapshot snapshot =
+                FutureWaiter.resource(scan.openSnapshot(), SharedSnapshot::release);
+        try {
+            scan.entriesOf(snapshot, FutureWaiter::read).forEach(action);
+        } finally {
+            Futures.awaitUnlessInterrupted(snapshot.release());
+        }
     }
 
     @Override

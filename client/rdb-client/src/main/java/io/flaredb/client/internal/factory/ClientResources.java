@@ -2,6 +2,8 @@ package io.flaredb.client.internal.factory;
 
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.internal.concurrent.CallbackPool;
+import io.flaredb.client.internal.consistency.ConsistentReader;
+import io.flaredb.client.internal.consistency.SnapshotBatcher;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
@@ -17,6 +19,7 @@ import io.flaredb.client.internal.transaction.ConflictQueue;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.kv.RegionContext;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -33,6 +36,7 @@ final class ClientResources implements AutoCloseable {
     final OperationRunner.Lifecycle lifecycle;
     final PerKeyUpdateQueue updates;
     final ConflictQueue conflicts;
+    final ConsistentReader consistentReader;
     final WatchManager watchManager;
     final Executor leaseExecutor;
     final LeaseRenewer renewer;
@@ -66,6 +70,13 @@ final class ClientResources implements AutoCloseable {
         this.lifecycle = new OperationRunner.Lifecycle(options, deadlines);
         this.updates = new PerKeyUpdateQueue(timer);
         this.conflicts = new ConflictQueue(timer);
+        this.consistentReader =
+                new ConsistentReader(
+                        backend.kv(),
+                        RegionContext.getDefaultInstance(),
+                        new SnapshotBatcher(timer),
+                        retry,
+                        options.metrics());
         this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
         this.leaseLossCallbacks =
                 new CallbackPool(

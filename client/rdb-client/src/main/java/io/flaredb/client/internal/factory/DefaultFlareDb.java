@@ -96,7 +96,7 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     /** Creates a timer and opens a backend that uses it. The result owns both. */
-    static FlareDb open(
+    public static FlareDb open(
             String timerThreadName,
             Function<String, Timer> timers,
             Function<Timer, Backend> backend,
@@ -139,11 +139,13 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     private CasKv casOver(KvSender kv, @Nullable CasKv stale) {
-        return new BlockingCasClient(
-                asyncCas(kv.forBlockingCallers(), direct),
-                asyncCas(kv, direct.dispatching()),
-                options.executor(),
-                stale);
+        AsyncCasClient blocking = asyncCas(kv.forBlockingCallers(), direct);
+        AsyncCasClient async = asyncCas(kv, direct.dispatching());
+        if (stale != null) { // otherwise this is the stale view
+            blocking = blocking.withConsistentReads(shared.consistentReader);
+            async = async.withConsistentReads(shared.consistentReader);
+        }
+        return new BlockingCasClient(blocking, async, options.executor(), stale);
     }
 
     private AsyncCasClient asyncCas(KvSender kv, OperationRunner runner) {

@@ -55,6 +55,11 @@ final class GuardedMetrics implements ClientMetrics {
     }
 
     @Override
+    public void readRepeated(boolean inSnapshot) {
+        guard(() -> metrics.readRepeated(inSnapshot));
+    }
+
+    @Override
     public void routeChanged(boolean relayed) {
         guard(() -> metrics.routeChanged(relayed));
     }

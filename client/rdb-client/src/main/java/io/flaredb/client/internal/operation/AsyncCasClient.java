@@ -15,6 +15,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.consistency.ConsistentReader;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.ContextSender;
@@ -38,6 +39,7 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.TransactionPriority;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -58,9 +60,11 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
     private final RetryLoop retry;
     private final PerKeyUpdateQueue updates;
     private final Executor functionExecutor;
+    private final @Nullable ConsistentReader consistent;
 
     /**
-     * Creates the client.
+     * Creates a client that does not validate reads of several pages. Stale reads, snapshots,
+     * transactions and locks need no such validation.
      *
      * @param leaderKv sends the reads that reserve keys; they are never stale and never block
      * @param functionExecutor runs the functions of asynchronous updates
@@ -72,7 +76,19 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
             RetryLoop retry,
             PerKeyUpdateQueue updates,
             Executor functionExecutor) {
+        this(kv, leaderKv, runner, retry, updates, functionExecutor, null);
+    }
+
+    private AsyncCasClient(
+            KvSender kv,
+            KvSender leaderKv,
+            OperationRunner runner,
+            RetryLoop retry,
+            PerKeyUpdateQueue updates,
+            Executor functionExecutor,
+            @Nullable ConsistentReader consistent) {
         super(kv, runner, "cas_scan");
+        this.consistent = consistent;
         this.leaderKv = leaderKv;
         this.retry = retry;
         this.updates = updates;
@@ -372,13 +388,13 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
     }
 
     @Override
-    ScanPager.PageReader<VersionedEntry> pages(ScanOptions options) {
+    ScanPager.PageReader<VersionedEntry> pages(KvSender sender, ScanOptions options) {
         var request =
                 CasScanRequest.newBuilder()
                         .setReverse(options.reverse())
                         .setKeysOnly(options.keysOnly());
         return ScanPager.scan(
-                kv,
+                sender,
                 KvMethod.CAS_SCAN,
                 request.build(),
                 response ->
@@ -396,10 +412,39 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 functionExecutor);
     }
 
+    /** Returns a client whose scans, counts and batch gets each return one state. */
+    public AsyncCasClient withConsistentReads(ConsistentReader reader) {
+        return new AsyncCasClient(kv, leaderKv, runner, retry, updates, functionExecutor, reader);
+    }
+
+    /** Returns null if this client does not validate its reads. */
+    public @Nullable StreamingScan streamingScan(KeyRange range, ScanOptions options) {
+        return consistent == null ? null : new StreamingScan(this, consistent, range, options);
+    }
+
+    private <T> CompletableFuture<T> readWhole(
+            Supplier<Deadline> deadlines, Function<KvSender, CompletableFuture<T>> read) {
+        return consistent == null ? read.apply(kv) : consistent.read(kv, deadlines, read);
+    }
+
+    @Override
+    CompletableFuture<List<VersionedEntry>> scanWhole(
+            KeyRange range, ScanOptions options, Deadline deadline) {
+        return readWhole(
+                () -> deadline,
+                sender -> ScanPager.all(pages(sender, options), range, options.limit(), deadline));
+    }
+
     @Override
     public CompletableFuture<Long> count(KeyRange range) {
         return runner.start(
-                "cas_count", deadline -> ScanPager.count(kv, KvMethod.CAS_COUNT, range, deadline));
+                "cas_count",
+                deadline ->
+                        readWhole(
+                                deadline::renewed,
+                                sender ->
+                                        ScanPager.count(
+                                                sender, KvMethod.CAS_COUNT, range, deadline)));
     }
 
     @Override
@@ -408,15 +453,21 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 "cas_batch_get",
                 deadline -> {
                     runner.onPlainRead(keys);
-                    return readAll(keys, deadline);
+                    List<Bytes> copy = new ArrayList<>(keys); // the read may be repeated later
+                    return readWhole(() -> deadline, sender -> readAll(sender, copy, deadline));
                 });
     }
 
-    /** Reads keys as part of another operation. */
+    /** Reads keys as part of another operation. The regions are read at different times. */
     public CompletableFuture<Map<Bytes, VersionedValue>> readAll(
             Collection<Bytes> keys, Deadline deadline) {
+        return readAll(kv, keys, deadline);
+    }
+
+    private static CompletableFuture<Map<Bytes, VersionedValue>> readAll(
+            KvSender sender, Collection<Bytes> keys, Deadline deadline) {
         return BatchReader.ofBatchGet(
-                        kv,
+                        sender,
                         KvMethod.CAS_BATCH_GET,
                         CasBatchGetResponse::getEntriesList,
                         entry -> entry.getKey(),

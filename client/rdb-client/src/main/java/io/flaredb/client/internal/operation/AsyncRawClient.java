@@ -107,13 +107,13 @@ public final class AsyncRawClient extends KeySpaceReader<Bytes, KeyValue> implem
     }
 
     @Override
-    ScanPager.PageReader<KeyValue> pages(ScanOptions options) {
+    ScanPager.PageReader<KeyValue> pages(KvSender sender, ScanOptions options) {
         var request =
                 RawScanRequest.newBuilder()
                         .setReverse(options.reverse())
                         .setKeysOnly(options.keysOnly());
         return ScanPager.scan(
-                kv,
+                sender,
                 KvMethod.RAW_SCAN,
                 request.build(),
                 response ->

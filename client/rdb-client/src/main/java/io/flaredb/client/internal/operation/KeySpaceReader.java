@@ -27,24 +27,29 @@ public abstract class KeySpaceReader<V, E> implements AsyncSnapshotReader<V, E> 
         this.scanName = scanName;
     }
 
-    abstract ScanPager.PageReader<E> pages(ScanOptions options);
+    abstract ScanPager.PageReader<E> pages(KvSender sender, ScanOptions options);
 
     @Override
     public CompletableFuture<List<E>> scan(KeyRange range, int limit) {
         return runner.start(
                 scanName,
-                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
+                deadline -> scanWhole(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
     }
 
     @Override
     public CompletableFuture<List<E>> scan(KeyRange range, ScanOptions options) {
-        return runner.start(scanName, deadline -> scanAll(range, options, deadline));
+        return runner.start(scanName, deadline -> scanWhole(range, options, deadline));
     }
 
-    /** Scans as part of another operation. */
+    /** Reads the result of a scan that returns a list. */
+    CompletableFuture<List<E>> scanWhole(KeyRange range, ScanOptions options, Deadline deadline) {
+        return scanAll(range, options, deadline);
+    }
+
+    /** Scans as part of another operation. The pages are read at different times. */
     public CompletableFuture<List<E>> scanAll(
             KeyRange range, ScanOptions options, Deadline deadline) {
-        return ScanPager.all(pages(options), range, options.limit(), deadline);
+        return ScanPager.all(pages(kv, options), range, options.limit(), deadline);
     }
 
     /**
@@ -56,7 +61,15 @@ public abstract class KeySpaceReader<V, E> implements AsyncSnapshotReader<V, E> 
             KeyRange range,
             ScanOptions options,
             Function<CompletableFuture<Page<E>>, Page<E>> waiter) {
-        ScanPager.PageReader<E> reader = pages(options);
+        return iterable(kv, range, options, waiter);
+    }
+
+    Iterable<E> iterable(
+            KvSender sender,
+            KeyRange range,
+            ScanOptions options,
+            Function<CompletableFuture<Page<E>>, Page<E>> waiter) {
+        ScanPager.PageReader<E> reader = pages(sender, options);
         BiFunction<KeyRange, Integer, Page<E>> readPage =
                 (rest, limit) ->
                         waiter.apply(

@@ -10,6 +10,7 @@ import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.snapshot.SnapshotReader;

@@ -6,6 +6,7 @@ import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;

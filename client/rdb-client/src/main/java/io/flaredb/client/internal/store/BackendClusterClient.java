@@ -7,15 +7,19 @@ import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.consistency.ConsistentReader;
+import io.flaredb.client.internal.consistency.ReadValidator;
+import io.flaredb.client.internal.consistency.SnapshotBatcher;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
+import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
-import io.flaredb.client.internal.snapshot.PinnedSender;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
@@ -48,6 +52,8 @@ public final class BackendClusterClient implements ClusterClient {
     private final LocalRegions local;
     private final Timer timer;
     private final WatchManager watches;
+    private final SnapshotBatcher snapshots;
+    private final RetryLoop readRetries;
 
     /**
      * Assigns request IDs, by user name. With shared sessions, one user could make the store
@@ -66,6 +72,8 @@ public final class BackendClusterClient implements ClusterClient {
         this.backend = backend;
         this.local = local;
         this.timer = timer;
+        this.snapshots = new SnapshotBatcher(timer);
+        this.readRetries = new RetryLoop(timer);
         this.watches = WatchManager.forNonBlockingListeners(backend, timer, ClientMetrics.NONE);
         this.writers =
                 CacheBuilder.newBuilder()
@@ -98,8 +106,23 @@ public final class BackendClusterClient implements ClusterClient {
                 var priority = method.context(request).getPriority();
                 sender = ContextSender.withPriority(sender, () -> priority);
             }
-            return new ForwardedRequest(sender, deadline, limit).start(method, request);
+            if (!needsValidation(method, method.context(request))) {
+                return new ForwardedRequest(sender, deadline, limit).start(method, request);
+            }
+            return new ConsistentReader(sender, user, snapshots, readRetries, ClientMetrics.NONE)
+                    .read(
+                            sender,
+                            () -> deadline,
+                            kv -> new ForwardedRequest(kv, deadline, limit).start(method, request));
         });
+    }
+
+    /** A read with a priority belongs to a transaction, whose commit validates it. */
+    private static boolean needsValidation(KvMethod<?, ?> method, RegionContext context) {
+        return ReadValidator.METHODS.contains(method)
+                && !context.getStaleRead()
+                && context.getSnapshotTimestamp() == 0
+                && context.getPriority().getTimestamp() == 0;
     }
 
     @Override
@@ -227,6 +250,7 @@ public final class BackendClusterClient implements ClusterClient {
 
     @Override
     public void close() {
+        readRetries.close();
         watches.close();
         backend.close();
         timer.close();

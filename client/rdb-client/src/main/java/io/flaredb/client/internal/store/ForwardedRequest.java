@@ -103,7 +103,9 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                     batchGet(
                             KvMethod.CAS_BATCH_GET,
                             get.getKeysList(),
-                            CasBatchGetResponse::getEntriesList,
+                            get.getKeysOnly()
+                                    ? ForwardedRequest::withoutValues
+                                    : CasBatchGetResponse::getEntriesList,
                             VersionedEntry::getKey);
             case RawBatchPutRequest put -> {
                 var entries = put.getEntriesList().stream().map(KvMessageMapper::toEntry).toList();
@@ -297,6 +299,12 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
             Function<E, ByteString> keyOf) {
         var reader = BatchReader.ofBatchGet(kv, method, entries, keyOf, deadline);
         return new BatchGetPage<>(toKeys(keys), reader, allowance).read(method.emptyResponse());
+    }
+
+    private static List<VersionedEntry> withoutValues(CasBatchGetResponse response) {
+        return response.getEntriesList().stream()
+                .map(entry -> entry.toBuilder().clearValue().build())
+                .toList();
     }
 
     private static List<Bytes> toKeys(List<ByteString> keys) {

@@ -20,8 +20,8 @@ import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
 
 /**
- * Transfers money between accounts in all regions, and audits the total with snapshots. An empty
- * account is deleted. Thread-safe.
+ * Transfers money between accounts in all regions, and audits the total with snapshots and batch
+ * gets. An empty account is deleted. Thread-safe.
  */
 final class BankWorkload {
     private static final int ACCOUNTS_PER_REGION = 3;
@@ -70,8 +70,12 @@ final class BankWorkload {
                 outcome -> ((WriteOutcome.Commit) outcome).timestamp());
     }
 
-    /** Returns whether a snapshot could be read. */
+    /** Audits with a batch get and with a snapshot. Returns whether the snapshot could be read. */
     boolean audit(FlareDb db) {
+        if (executor.attempt(Kind.BANK_BATCH_GET, () -> db.cas().batchGet(accounts))
+                instanceof Result.Completed(var found)) {
+            checkTotal("a batch get", found);
+        }
         KeyRange range = new KeyRange(Collections.min(accounts), Collections.max(accounts).next());
         return executor.attempt(
                         Kind.BANK_AUDIT, () -> ShortSnapshot.read(db, range, this::checkTotal))
@@ -79,14 +83,17 @@ final class BankWorkload {
     }
 
     private void checkTotal(Snapshot snapshot) {
-        Map<Bytes, VersionedValue> found = snapshot.batchGet(accounts);
+        checkTotal("snapshot " + snapshot.timestamp(), snapshot.batchGet(accounts));
+    }
+
+    private void checkTotal(String source, Map<Bytes, VersionedValue> found) {
         var balances = found.values().stream().mapToLong(BankWorkload::parse).summaryStatistics();
         long expected = OPENING_BALANCE * accounts.size();
         if (balances.getSum() != expected || balances.getMin() <= 0) {
             problems.report(
                     ProblemLog.Kind.WRONG_TOTAL,
-                    "snapshot %d has a total of %d; expected %d in positive balances: %s"
-                            .formatted(snapshot.timestamp(), balances.getSum(), expected, found));
+                    "%s has a total of %d; expected %d in positive balances: %s"
+                            .formatted(source, balances.getSum(), expected, found));
         }
     }
 

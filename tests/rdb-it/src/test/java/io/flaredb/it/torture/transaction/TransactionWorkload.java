@@ -38,7 +38,8 @@ public final class TransactionWorkload {
                     Kind.LIST_GET,
                     Kind.LIST_SNAPSHOT,
                     Kind.BANK_TRANSFER,
-                    Kind.BANK_AUDIT);
+                    Kind.BANK_AUDIT,
+                    Kind.BANK_BATCH_GET);
 
     private static final int LIST_THREADS = 6;
     private static final int BANK_THREADS = 3;

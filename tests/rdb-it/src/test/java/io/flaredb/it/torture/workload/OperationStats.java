@@ -33,6 +33,7 @@ public final class OperationStats {
         LIST_SNAPSHOT,
         BANK_TRANSFER,
         BANK_AUDIT,
+        BANK_BATCH_GET,
         TIMESTAMPS
     }
 

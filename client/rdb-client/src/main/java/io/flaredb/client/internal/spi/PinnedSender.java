@@ -1,11 +1,8 @@
-package io.flaredb.client.internal.snapshot;
+package io.flaredb.client.internal.spi;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
