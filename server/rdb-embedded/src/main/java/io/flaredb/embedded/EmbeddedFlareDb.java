@@ -23,6 +23,7 @@ import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.datadir.PrivateFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -210,7 +211,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
      */
     private static void prepareDirectory(Path dataDir) {
         try {
-            Files.createDirectories(dataDir);
+            PrivateFiles.createDirectories(dataDir);
             if (Files.exists(dataDir.resolve("pd")) || Files.exists(dataDir.resolve("store"))) {
                 return;
             }

@@ -1,10 +1,8 @@
 package io.flaredb.cli.logging;
 
-import static java.nio.file.attribute.PosixFilePermissions.asFileAttribute;
-import static java.nio.file.attribute.PosixFilePermissions.fromString;
-
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.storage.datadir.PrivateFiles;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.channels.Channels;
@@ -13,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.util.Objects;
 import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -89,7 +88,7 @@ final class AuditFile {
 
     private void write(byte[] entry) throws IOException {
         if (!Files.exists(path)) {
-            Files.createDirectories(path.getParent(), asFileAttribute(fromString("rwx------")));
+            PrivateFiles.createDirectories(Objects.requireNonNull(path.getParent()));
         } else if (Files.size(path) + entry.length > maxBytes) {
             rotate();
         }
@@ -98,7 +97,7 @@ final class AuditFile {
                         Files.newByteChannel(
                                 path,
                                 Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND),
-                                asFileAttribute(fromString("rw-------"))))) {
+                                PrivateFiles.attributesOf(path)))) {
             out.write(entry);
         }
     }

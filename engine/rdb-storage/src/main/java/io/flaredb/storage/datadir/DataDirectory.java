@@ -79,7 +79,7 @@ public final class DataDirectory implements AutoCloseable {
     }
 
     /**
-     * Locks a data directory, and creates it if it does not exist.
+     * Locks a data directory, creates it if it does not exist, and closes it to other accounts.
      *
      * @throws DataDirectoryInUseException if it is already locked
      * @throws DataDirectoryUnusableException if it is not a directory, is not accessible, or
@@ -92,9 +92,11 @@ public final class DataDirectory implements AutoCloseable {
         }
         FileChannel marker = null;
         try {
-            if (!isDataDirectory(path)) {
+            boolean isUsed = isDataDirectory(path);
+            if (!isUsed) {
                 rejectForeignFiles(path);
             }
+            PrivateFiles.restrict(path, isUsed);
             marker =
                     FileChannel.open(
                             path.resolve(MARKER),
@@ -226,7 +228,8 @@ public final class DataDirectory implements AutoCloseable {
                     Files.delete(file);
                 }
             }
-            return Files.createDirectories(staging);
+            PrivateFiles.createDirectories(staging);
+            return staging;
         } catch (IOException e) {
             throw unusable(staging, e);
         }
@@ -242,7 +245,7 @@ public final class DataDirectory implements AutoCloseable {
         Path target = path.resolve(QUARANTINE).resolve(name);
         deleteSubdirectory(QUARANTINE + "/" + name);
         try {
-            Files.createDirectories(path.resolve(QUARANTINE));
+            PrivateFiles.createDirectories(path.resolve(QUARANTINE));
             return Files.move(staging, target);
         } catch (IOException e) {
             throw unusable(target, e);
@@ -337,7 +340,8 @@ public final class DataDirectory implements AutoCloseable {
     private static Path createAndResolve(Path directory) {
         rejectSupplementaryCharacters(directory.toAbsolutePath());
         try {
-            Path path = Files.createDirectories(directory).toRealPath();
+            PrivateFiles.createDirectories(directory);
+            Path path = directory.toRealPath();
             if (!Files.isDirectory(path)) {
                 throw new NotDirectoryException(path.toString());
             }

@@ -36,6 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
@@ -51,6 +52,50 @@ final class DataDirectoryTest {
         Path absent = dir.resolve("a/b");
         StorageEngine.open(absent, OPTIONS).close();
         StorageEngine.open(absent, OPTIONS).close();
+    }
+
+    @Test
+    void createsDirectoriesForTheirOwnerOnly() throws IOException {
+        StorageEngine.open(dir.resolve("a/b"), OPTIONS).close();
+
+        assertThat(modeOf(dir.resolve("a"))).isEqualTo("700");
+        assertThat(modeOf(dir.resolve("a/b"))).isEqualTo("700");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "false, 755, 700",
+        "false, 750, 700",
+        "false, 2775, 2770",
+        "true, 755, 700",
+        "true, 750, 750",
+        "true, 2775, 2770"
+    })
+    void closesAnExistingDirectoryToOtherAccountsButNotToAChosenGroup(
+            boolean hasData, String before, String after) throws IOException {
+        if (hasData) {
+            StorageEngine.open(dir, OPTIONS).close();
+        }
+        Files.setAttribute(dir, "unix:mode", Integer.parseInt(before, 8));
+
+        StorageEngine.open(dir, OPTIONS).close();
+
+        assertThat(modeOf(dir)).isEqualTo(after);
+    }
+
+    @Test
+    void keepsThePermissionsOfADirectoryWithForeignFiles() throws IOException {
+        Files.createFile(dir.resolve("notes.txt"));
+        Files.setAttribute(dir, "unix:mode", 0755);
+
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                .isInstanceOf(DataDirectoryUnusableException.class);
+
+        assertThat(modeOf(dir)).isEqualTo("755");
+    }
+
+    private static String modeOf(Path directory) throws IOException {
+        return Integer.toOctalString((int) Files.getAttribute(directory, "unix:mode") & 07777);
     }
 
     @Test
