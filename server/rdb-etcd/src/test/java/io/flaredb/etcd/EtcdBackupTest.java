@@ -5,11 +5,14 @@ import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.get;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.io.MoreFiles;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
@@ -43,11 +46,17 @@ import io.flaredb.server.StoreServer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.grpc.ManagedChannel;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.zip.GZIPInputStream;
+import java.util.zip.ZipException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -81,6 +90,12 @@ class EtcdBackupTest {
                     etcd.leases()
                             .leaseGrant(
                                     LeaseGrantRequest.newBuilder().setID(id).setTTL(ttl).build());
+        }
+
+        ByteString tokenKey() {
+            return new MvccReader(etcd.cluster().store().node().engine().extensions(), LAYOUT)
+                    .policy()
+                    .getTokenKey();
         }
 
         int storedChanges() {
@@ -188,6 +203,38 @@ class EtcdBackupTest {
                 .hasMessageContaining("holds data");
         assertThatThrownBy(() -> owner.logIn("app")).hasMessage(TestCaller.AUTH_FAILED);
         assertThat(owner.logIn("root")).isNotEmpty();
+    }
+
+    @Test
+    void aBackupHasTheTokenKeyOfNeitherItsSourceNorItsTarget() throws Exception {
+        Node source = start();
+        TestCaller installer = new TestCaller(source.etcd.channel());
+        installer.addUser("root");
+        installer.enableAuth();
+        source.db.backups().create(root.resolve("backup"));
+        Node target = start();
+
+        target.db.backups().restore(root.resolve("backup"));
+
+        assertThat(target.tokenKey()).hasSize(32);
+        assertThat(dataOf(root.resolve("backup")))
+                .contains("$2a$10$")
+                .doesNotContain(source.tokenKey().toString(ISO_8859_1))
+                .doesNotContain(target.tokenKey().toString(ISO_8859_1));
+    }
+
+    /** Returns the uncompressed files of a backup, with one character per byte. */
+    private static String dataOf(Path backup) throws IOException {
+        StringBuilder data = new StringBuilder();
+        for (Path file : MoreFiles.listFiles(backup)) {
+            try (InputStream in =
+                    new GZIPInputStream(new ByteArrayInputStream(Files.readAllBytes(file)))) {
+                data.append(new String(in.readAllBytes(), ISO_8859_1));
+            } catch (ZipException _) {
+                data.append(Files.readString(file, ISO_8859_1));
+            }
+        }
+        return data.toString();
     }
 
     @Test

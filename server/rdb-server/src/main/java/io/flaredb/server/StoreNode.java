@@ -30,6 +30,7 @@ import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.ExpiryScheduler;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
@@ -46,6 +47,7 @@ import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
+import io.flaredb.server.rpc.GuardedRegionFetch;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.stall.StallProbe;
 import io.flaredb.server.traffic.RequestErrors;
@@ -58,6 +60,7 @@ import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
+import io.grpc.ServerInterceptors;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -103,6 +106,7 @@ public final class StoreNode implements AutoCloseable {
     final SnapshotCoordinator snapshots;
     final SnapshotParticipant snapshotSteps;
     final TrafficMeter traffic;
+    private final NamespaceGuard namespaceGuard;
     private final KvHandler handler;
     final HistoryRetention historyRetention;
     final WatchHandler watches;
@@ -203,6 +207,8 @@ public final class StoreNode implements AutoCloseable {
                         options.environment().newMetricGroup());
         this.traffic = new TrafficMeter(options.environment().clock()::nanoTime);
         traffic.addLimitMeters(options.environment().newMetricGroup());
+        this.namespaceGuard =
+                new NamespaceGuard(engine.extensions(), options.environment().accessControl());
         this.handler =
                 new KvHandler(
                         engine,
@@ -215,6 +221,7 @@ public final class StoreNode implements AutoCloseable {
                         transactions,
                         snapshots,
                         snapshotSteps,
+                        namespaceGuard,
                         traffic,
                         onFatal);
     }
@@ -283,7 +290,9 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the Raft transport service, which must be served before {@link #start}. */
     public BindableService replication() {
-        return requireRuntime().host.service();
+        BindableService raft = requireRuntime().host.service();
+        return () ->
+                ServerInterceptors.intercept(raft, new GuardedRegionFetch(router, namespaceGuard));
     }
 
     /** Starts the replicas and the heartbeats. */
@@ -482,6 +491,11 @@ public final class StoreNode implements AutoCloseable {
         if (current != null) {
             current.heartbeats.trigger();
         }
+    }
+
+    /** Returns the component that protects etcd key spaces on a store without TLS. */
+    public NamespaceGuard namespaceGuard() {
+        return namespaceGuard;
     }
 
     /** Returns the handler for key-value requests. */

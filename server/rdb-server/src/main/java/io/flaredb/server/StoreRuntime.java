@@ -90,7 +90,9 @@ final class StoreRuntime {
         heartbeats = new HeartbeatScheduler(environment.scheduler(), options.heartbeatInterval());
         StoreAdminClient storeAdmin = transport.admin();
         changes = new ChangeContext(loop, storeAdmin, options.electionTimeout());
-        confChanges = new ConfChangeCoordinator(changes, () -> pd.allocatePeerId(self.clusterId()));
+        confChanges =
+                new ConfChangeCoordinator(
+                        changes, () -> pd.allocatePeerId(self.clusterId()), node.namespaceGuard());
         regions =
                 new PeerRegistry(
                         loop,

@@ -60,7 +60,7 @@ public final class EtcdOptions {
             names = CA,
             paramLabel = "[NAME=]FILE,...",
             description =
-                    "PEM file with the CAs of a key space's clients. Its port then requires a certificate of these CAs, which gives access to this key space and to nothing else. Default: the node's TLS and users.")
+                    "PEM file with the CAs of a key space's clients. Its port then requires a certificate of these CAs, which gives access to this key space and to nothing else. Needs TLS on the node, or --insecure. Default: the node's TLS and users.")
     private @Nullable String caFiles;
 
     @Option(
@@ -209,6 +209,12 @@ public final class EtcdOptions {
                 throw new UsageException(
                         "key space \"%s\" needs all of %s, %s and %s, or none"
                                 .formatted(name, CA, CERT, KEY));
+            }
+            if (node.isLoopbackOnly()) {
+                throw new CommandException(
+                        ExitCode.USAGE,
+                        "%s needs TLS on the node, because its own port and its console would serve the key space \"%s\" without a certificate; set --tls-ca, --tls-cert and --tls-key (see 'flaredb cert'), or add --insecure to accept that"
+                                .formatted(CA, name));
             }
             try {
                 tlsFiles.put(

@@ -71,7 +71,7 @@ public final class SecurityOptions {
             names = "--insecure",
             order = 94,
             description =
-                    "Allow listening on a non-loopback address without TLS. Every host that can connect then has full access.")
+                    "Allow listening on a non-loopback address without TLS. Every host that can connect then has full access, also to etcd key spaces with passwords or their own CA.")
     private boolean insecure;
 
     private final ClusterClock clock = new ClusterClock();
@@ -138,6 +138,11 @@ public final class SecurityOptions {
                         .formatted(address));
     }
 
+    /** Returns whether the operator has chosen neither TLS nor {@code --insecure}. */
+    public boolean isLoopbackOnly() {
+        return files == null && !insecure;
+    }
+
     /** Returns the clock by which certificates and tokens expire. */
     public ClusterClock clock() {
         return clock;
@@ -171,7 +176,7 @@ public final class SecurityOptions {
                     "--insecure: every host that can connect to {} has full access",
                     exposed.getFirst());
         }
-        return environment;
+        return insecure ? environment : environment.withAccessControl(AccessControl.LOOPBACK);
     }
 
     /** Omits empty names, which would match every certificate without a common name. */

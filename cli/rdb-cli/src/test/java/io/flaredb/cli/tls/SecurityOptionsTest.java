@@ -126,6 +126,8 @@ class SecurityOptionsTest {
                                                 certificates.node().flags().toArray(String[]::new)))
                                 .err())
                 .contains("--tls-ca also trusts the CA");
+        assertThat(run("dev --etcd-addr=127.0.0.1:0", flags).err())
+                .contains("needs TLS on the node", "--insecure");
         assertThat(data).doesNotExist();
     }
 

@@ -30,6 +30,19 @@ public interface StateMachineExtension {
         return true;
     }
 
+    /** Returns the value that a backup has for an entry. It reveals no secret of the cluster. */
+    default Bytes backedUpValue(Namespace namespace, RawEntry entry) {
+        return entry.value();
+    }
+
+    /**
+     * Returns the value of a backup's entry with new secrets. The leader calls it before it
+     * proposes the entry, so it need not be deterministic. An invalid entry remains invalid.
+     */
+    default Bytes withNewSecrets(Namespace namespace, RawEntry entry) {
+        return entry.value();
+    }
+
     /**
      * Returns the value that a restore stores for an entry of a backup. Region times in the entry
      * are those of another region. The restore has raised the version base, and executes no command

@@ -34,6 +34,14 @@ public final class AccessControl {
             new AccessControl(
                     false, Set.of(), System::currentTimeMillis, () -> false, new AuditLog());
 
+    /**
+     * For a process that has neither TLS nor {@code --insecure}. It allows everything, except that
+     * no caller counts as an administrator of data that has its own users.
+     */
+    public static final AccessControl LOOPBACK =
+            new AccessControl(
+                    false, Set.of(), System::currentTimeMillis, () -> false, DISABLED.audit());
+
     private final boolean enabled;
     private final Set<String> nodeNames;
     private final LongSupplier wallClock;

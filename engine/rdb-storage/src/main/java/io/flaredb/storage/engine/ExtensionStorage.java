@@ -46,6 +46,17 @@ public final class ExtensionStorage implements ExtensionReader {
         return first.isEmpty() ? null : Namespace.containing(first.getFirst());
     }
 
+    /** Returns the namespaces that have an entry in a range, in key order. */
+    public List<Namespace> namespacesIn(KeyRange range) {
+        List<Namespace> found = new ArrayList<>();
+        KeyRange rest = range;
+        for (Namespace next; (next = firstNamespace(rest)) != null; ) {
+            found.add(next);
+            rest = new KeyRange(next.range().endExclusive(), rest.endExclusive());
+        }
+        return found;
+    }
+
     /** Runs a query on a snapshot, which is valid only during the call. */
     public <T> T atSnapshot(Function<ExtensionReader, T> query) {
         return reader.atSnapshot(snapshot -> query.apply(new SnapshotView(snapshot)));

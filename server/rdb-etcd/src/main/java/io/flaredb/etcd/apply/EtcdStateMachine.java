@@ -57,6 +57,16 @@ public final class EtcdStateMachine implements StateMachineExtension {
     }
 
     @Override
+    public Bytes backedUpValue(Namespace namespace, RawEntry entry) {
+        return new BackupRecords(new KeySpaceLayout(namespace)).backedUpValue(entry);
+    }
+
+    @Override
+    public Bytes withNewSecrets(Namespace namespace, RawEntry entry) {
+        return new BackupRecords(new KeySpaceLayout(namespace)).withNewTokenKey(entry);
+    }
+
+    @Override
     public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
         return new BackupRecords(new KeySpaceLayout(namespace)).restoredValue(key, value);
     }

@@ -9,6 +9,7 @@ import com.google.common.collect.Multiset;
 import com.google.common.hash.HashCode;
 import com.google.common.hash.HashFunction;
 import com.google.common.hash.Hashing;
+import com.google.common.io.BaseEncoding;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdException;
@@ -92,6 +93,33 @@ public final class Passwords {
     static int costOf(ByteString hash) {
         Matcher parts = HASH.matcher(hash.toStringUtf8());
         return parts.matches() ? Integer.parseInt(parts.group(1)) : 0;
+    }
+
+    /**
+     * Decodes the {@code hashedPassword} of a request. An empty one matches no password.
+     *
+     * @throws EtcdException if it is malformed, or too expensive for a login
+     */
+    public static ByteString decodeHash(String base64) {
+        if (base64.isEmpty()) {
+            return ByteString.EMPTY;
+        }
+        ByteString hash =
+                BaseEncoding.base64().canDecode(base64)
+                        ? ByteString.copyFrom(BaseEncoding.base64().decode(base64))
+                        : ByteString.EMPTY;
+        int cost = costOf(hash);
+        if (cost == 0) {
+            throw new EtcdException(
+                    Status.INVALID_ARGUMENT,
+                    "flaredb: hashedPassword is malformed; it must be a bcrypt hash in Base64");
+        }
+        if (cost > MAX_COST) {
+            throw EtcdException.limitExceeded(
+                    "hashedPassword has the bcrypt cost %d; the maximum is %d"
+                            .formatted(cost, MAX_COST));
+        }
+        return hash;
     }
 
     /** Hashes a new password. Throws {@link EtcdException} if too many calls are waiting. */

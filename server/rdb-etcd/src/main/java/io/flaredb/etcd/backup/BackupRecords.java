@@ -2,10 +2,13 @@ package io.flaredb.etcd.backup;
 
 import static com.google.common.base.Preconditions.checkArgument;
 
+import com.google.common.hash.Hashing;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -20,6 +23,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +52,37 @@ public record BackupRecords(KeySpaceLayout layout) {
         return head != null
                 && ChangePosition.of(parse(KeyChange.parser(), head))
                         .equals(ChangePosition.of(change));
+    }
+
+    /**
+     * Replaces the key that signs tokens with its hash. The format requires a key, and a constant
+     * would be a known key in a release that restores it unchanged.
+     */
+    public Bytes backedUpValue(RawEntry entry) {
+        return replaceTokenKey(
+                entry,
+                key ->
+                        ByteString.copyFrom(
+                                Hashing.sha256().hashBytes(key.toByteArray()).asBytes()));
+    }
+
+    /** Replaces the key that signs tokens with one that no reader of the backup knows. */
+    public Bytes withNewTokenKey(RawEntry entry) {
+        try {
+            return replaceTokenKey(entry, _ -> Passwords.newKey());
+        } catch (DataCorruptionException _) {
+            return entry.value(); // restoredValue rejects it
+        }
+    }
+
+    private Bytes replaceTokenKey(RawEntry entry, UnaryOperator<ByteString> replacement) {
+        if (!entry.key().equals(layout.policy())) {
+            return entry.value();
+        }
+        AuthPolicy policy = parse(AuthPolicy.parser(), entry.value());
+        return policy.getTokenKey().isEmpty()
+                ? entry.value()
+                : encode(policy.toBuilder().setTokenKey(replacement.apply(policy.getTokenKey())));
     }
 
     /**

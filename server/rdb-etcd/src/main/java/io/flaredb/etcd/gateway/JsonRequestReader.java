@@ -1,6 +1,8 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.common.base.Ascii;
+import com.google.common.collect.Lists;
+import com.google.common.primitives.Ints;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
@@ -8,6 +10,8 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import com.google.gson.JsonPrimitive;
 import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.Descriptors.EnumDescriptor;
+import com.google.protobuf.Descriptors.EnumValueDescriptor;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -63,7 +67,7 @@ final class JsonRequestReader {
             skipObject();
             String json = new String(body, start, position - start, StandardCharsets.UTF_8);
             try {
-                checkNumbers(
+                checkValues(
                         JsonParser.parseString(json).getAsJsonObject(),
                         prototype.getDescriptorForType());
                 PARSER.merge(json, message);
@@ -112,22 +116,25 @@ final class JsonRequestReader {
         } while (depth > 0);
     }
 
-    /** JsonFormat takes quadratic time for many digits, and expands any exponent. */
-    private static void checkNumbers(JsonObject object, Descriptor type) {
+    /**
+     * JsonFormat takes quadratic time for many digits, and expands any exponent. It also ignores an
+     * unknown enum name, so that a transaction would make the default comparison instead.
+     */
+    private static void checkValues(JsonObject object, Descriptor type) {
         for (FieldDescriptor field : type.getFields()) {
-            checkNumbers(object.get(field.getName()), field);
+            checkValues(object.get(field.getName()), field);
             if (!field.getJsonName().equals(field.getName())) {
-                checkNumbers(object.get(field.getJsonName()), field);
+                checkValues(object.get(field.getJsonName()), field);
             }
         }
     }
 
-    private static void checkNumbers(@Nullable JsonElement value, FieldDescriptor field) {
+    private static void checkValues(@Nullable JsonElement value, FieldDescriptor field) {
         FieldDescriptor.JavaType type = field.getJavaType();
         if (value instanceof JsonArray array) {
-            array.forEach(each -> checkNumbers(each, field));
+            array.forEach(each -> checkValues(each, field));
         } else if (value instanceof JsonObject object && type == FieldDescriptor.JavaType.MESSAGE) {
-            checkNumbers(object, field.getMessageType());
+            checkValues(object, field.getMessageType());
         } else if (value instanceof JsonPrimitive primitive
                 && type != FieldDescriptor.JavaType.BYTE_STRING
                 && type != FieldDescriptor.JavaType.STRING
@@ -136,6 +143,22 @@ final class JsonRequestReader {
             throw invalid(
                     "%s has more than %d characters, or an exponent above 99"
                             .formatted(field.getName(), MAX_NUMBER_CHARS));
+        } else if (value instanceof JsonPrimitive primitive
+                && type == FieldDescriptor.JavaType.ENUM) {
+            checkEnum(primitive.getAsString(), field);
+        }
+    }
+
+    private static void checkEnum(String value, FieldDescriptor field) {
+        EnumDescriptor type = field.getEnumType();
+        if (type.findValueByName(value) == null && Ints.tryParse(value) == null) {
+            throw invalid(
+                    "%s is %s; it must be one of %s"
+                            .formatted(
+                                    field.getName(),
+                                    value,
+                                    Lists.transform(
+                                            type.getValues(), EnumValueDescriptor::getName)));
         }
     }
 

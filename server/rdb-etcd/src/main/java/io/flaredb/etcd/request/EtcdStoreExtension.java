@@ -7,6 +7,7 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
@@ -24,6 +25,7 @@ import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -59,6 +61,12 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public DeadlineSource deadlines(StorageEngine engine) {
         return new EtcdDeadlineSource(engine.extensions());
+    }
+
+    @Override
+    public boolean authenticatesUsers(ExtensionStorage storage, Namespace namespace) {
+        byte[] state = storage.get(new KeySpaceLayout(namespace).state());
+        return state != null && MvccReader.parseState(state).getAuthEnabled();
     }
 
     @Override

@@ -355,7 +355,9 @@ final class KeySpaceReads {
             if (ReplicaChecks.isOutdated(request, state)) {
                 return ReplicaChecks.outdated(state).toByteString();
             }
-            if (state.getAuthEnabled() && !call.isAdmin()) { // the console has no etcd port
+            // No etcd port has checked a request of the console.
+            boolean mayBypassCa = call.clusterHasDedicatedCa() && !request.hasAuthorization();
+            if (!call.isAdmin() && (state.getAuthEnabled() || mayBypassCa)) {
                 call.auditDenial().accept("is not a user of the key space");
                 throw EtcdError.PERMISSION_DENIED.exception();
             }

@@ -45,7 +45,6 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.time.Duration;
-import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
@@ -340,10 +339,10 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     private CompletableFuture<AuthChangeResponse> enable(
             AuthEnableRequest request, RequestContext context) {
+        var enabling = PolicyChange.newBuilder().setEnableWithTokenKey(Passwords.newKey());
         var enabled =
-                change(
-                        PolicyChange.newBuilder().setEnableWithTokenKey(Passwords.newKey()),
-                        context);
+                Futures.after(
+                        keySpace.checkMayEnableAuthentication(), () -> change(enabling, context));
         return access.cluster.isEnabled()
                 ? enabled.thenApplyAsync(
                         response -> response,
@@ -356,10 +355,18 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         PolicyValidator.checkLength(request.getName());
         User.Builder user =
                 User.newBuilder().setName(request.getName()).setOptions(request.getOptions());
-        var hashed =
-                request.getOptions().getNoPassword()
-                        ? CompletableFuture.completedFuture(ByteString.EMPTY)
-                        : hash(truncate(request.getPassword()), context);
+        boolean hasOnlyHash =
+                request.getPassword().isEmpty() && !request.getHashedPassword().isEmpty();
+        CompletableFuture<ByteString> hashed;
+        if (request.getOptions().getNoPassword()) {
+            hashed = CompletableFuture.completedFuture(ByteString.EMPTY);
+        } else if (hasOnlyHash) { // etcd would hash the empty password instead
+            hashed =
+                    CompletableFuture.completedFuture(
+                            Passwords.decodeHash(request.getHashedPassword()));
+        } else {
+            hashed = hash(truncate(request.getPassword()), context);
+        }
         return hashed.thenCompose(hash ->
                 change(PolicyChange.newBuilder().setUserAdd(user.setPassword(hash)), context));
     }
@@ -369,7 +376,8 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         User.Builder user = User.newBuilder().setName(truncate(request.getName()));
         var hashed =
                 request.getPassword().isEmpty()
-                        ? CompletableFuture.completedFuture(decode(request.getHashedPassword()))
+                        ? CompletableFuture.completedFuture(
+                                Passwords.decodeHash(request.getHashedPassword()))
                         : hash(truncate(request.getPassword()), context);
         return hashed.thenCompose(hash ->
                 change(
@@ -381,14 +389,6 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         return Futures.after(
                 keySpace.requireAdmin("EtcdAuth", context),
                 () -> passwords.hash(ByteString.copyFromUtf8(password), context));
-    }
-
-    private static ByteString decode(String hash) {
-        try {
-            return ByteString.copyFrom(Base64.getDecoder().decode(hash));
-        } catch (IllegalArgumentException _) {
-            throw new EtcdException(NO_PASSWORD); // as in etcd
-        }
     }
 
     private <Q extends MessageLite> ServerCallHandler<Q, AuthChangeResponse> changing(

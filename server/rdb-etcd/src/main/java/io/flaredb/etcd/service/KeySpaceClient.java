@@ -62,6 +62,7 @@ public final class KeySpaceClient {
     private final Namespace namespace;
     private final EtcdRequestLimits limits;
     private final ByteString prefix;
+    private final ByteString portSecret;
     private final KeySpaceAccess access;
 
     /**
@@ -85,6 +86,7 @@ public final class KeySpaceClient {
         this.node = node;
         this.namespace = namespace;
         this.prefix = ByteStrings.toProto(namespace.prefix());
+        this.portSecret = node.namespaceGuard().portSecret(namespace);
     }
 
     /** Like {@link #AS_NODE}, but each forwarded request has a timeout. */
@@ -133,6 +135,21 @@ public final class KeySpaceClient {
                 .thenApply(state -> {
                     access.require(operation, context.caller(), KeySpaceUser::isAdmin);
                     return state;
+                });
+    }
+
+    /** Fails if authentication would stop the other nodes from serving the key space. */
+    CompletableFuture<?> checkMayEnableAuthentication() {
+        if (!node.namespaceGuard().isActive()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        return awaitRefresh(node.services().refresh())
+                .thenRun(() -> {
+                    if (node.services().storeCount() > 1) {
+                        throw new EtcdException(
+                                Status.FAILED_PRECONDITION,
+                                "flaredb: authentication in a cluster of several nodes needs TLS, because any local process could otherwise act as a node; restart the nodes with --tls-ca, --tls-cert and --tls-key, or with --insecure to give every caller of their own ports full access");
+                    }
                 });
     }
 
@@ -330,6 +347,7 @@ public final class KeySpaceClient {
         var envelope =
                 ExtensionRequest.newBuilder()
                         .setKey(prefix)
+                        .setPortSecret(portSecret)
                         .setPayload(request.toByteString())
                         .setDecodedBytes(RequestTraits.decodedBytesOf(request))
                         .setLogName(
@@ -429,7 +447,12 @@ public final class KeySpaceClient {
         return switch (failure.code()) {
             case INVALID_ARGUMENT -> Status.INVALID_ARGUMENT.withDescription(failure.message());
             case UNAUTHENTICATED -> EtcdError.INVALID_AUTH_TOKEN.status();
-            case PERMISSION_DENIED -> EtcdError.PERMISSION_DENIED.status();
+            // Without TLS, no user has been denied: the leader does not trust this node.
+            case PERMISSION_DENIED ->
+                    access.cluster.isEnabled()
+                            ? EtcdError.PERMISSION_DENIED.status()
+                            : Status.FAILED_PRECONDITION.withDescription(
+                                    "flaredb: " + failure.message());
             case UNAVAILABLE ->
                     (knowsLeader() ? EtcdError.TIMED_OUT : EtcdError.NO_LEADER).status();
             case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();

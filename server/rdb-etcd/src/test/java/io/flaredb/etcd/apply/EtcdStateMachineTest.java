@@ -342,7 +342,8 @@ class EtcdStateMachineTest {
 
     private ExtensionOperation.Update preparePut(String key) {
         ByteString payload = request().setPut(put(key, "")).build().toByteString();
-        var call = new ExtensionCall(LAYOUT.namespace(), payload, "", true, _ -> true, _ -> {});
+        var call =
+                new ExtensionCall(LAYOUT.namespace(), payload, "", true, false, _ -> true, _ -> {});
         return (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
     }
 

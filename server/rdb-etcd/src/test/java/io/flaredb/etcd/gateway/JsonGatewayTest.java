@@ -156,6 +156,18 @@ class JsonGatewayTest {
     }
 
     @Test
+    void rejectsAnUnknownEnumNameInsteadOfComparingSomethingElse() throws Exception {
+        String txn = "{\"compare\":[{\"key\":\"YQ==\",%s}]}";
+
+        assertThat(post("/v3/kv/txn", txn.formatted("\"result\":\"not_equal\"")).body())
+                .contains("\"code\":3", "not_equal", "NOT_EQUAL");
+        assertThat(post("/v3/kv/txn", txn.formatted("\"target\":\"MODIFIED\"")).body())
+                .contains("\"code\":3", "MODIFIED");
+        assertThat(post("/v3/kv/txn", txn.formatted("\"target\":2,\"result\":\"3\"")).body())
+                .contains("header");
+    }
+
+    @Test
     void rejectsJsonThatWouldTakeTooMuchMemory() throws Exception {
         for (String value :
                 List.of("[" + "0,".repeat(100_001) + "0]", "[".repeat(80) + "]".repeat(80))) {

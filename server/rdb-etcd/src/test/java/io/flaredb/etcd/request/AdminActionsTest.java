@@ -64,6 +64,7 @@ class AdminActionsTest {
                         ByteString.EMPTY,
                         "root",
                         true,
+                        false,
                         _ -> true,
                         _ -> {}));
     }

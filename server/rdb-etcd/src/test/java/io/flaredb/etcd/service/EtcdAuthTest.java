@@ -23,6 +23,7 @@ import io.flaredb.etcd.proto.AuthRoleGetRequest;
 import io.flaredb.etcd.proto.AuthRoleListRequest;
 import io.flaredb.etcd.proto.AuthStatusRequest;
 import io.flaredb.etcd.proto.AuthUserAddRequest;
+import io.flaredb.etcd.proto.AuthUserChangePasswordRequest;
 import io.flaredb.etcd.proto.AuthUserDeleteRequest;
 import io.flaredb.etcd.proto.AuthUserGetRequest;
 import io.flaredb.etcd.proto.AuthUserListRequest;
@@ -45,11 +46,14 @@ import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.storage.StorageOptions;
 import io.grpc.ManagedChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -142,6 +146,51 @@ class EtcdAuthTest {
         assertThatThrownBy(() -> remote.logIn("unknown")).hasMessage(AUTH_FAILED);
         assertThat(remote.auth().authStatus(AuthStatusRequest.getDefaultInstance()).getEnabled())
                 .isTrue();
+    }
+
+    @Test
+    void hashedPasswordBecomesThePassword() {
+        TestCaller root = enableWithApp();
+        String hash = base64(OpenBSDBCrypt.generate("secret".toCharArray(), new byte[16], 4));
+
+        root.auth()
+                .userAdd(
+                        AuthUserAddRequest.newBuilder()
+                                .setName("new")
+                                .setHashedPassword(hash)
+                                .build());
+        root.auth()
+                .userChangePassword(
+                        AuthUserChangePasswordRequest.newBuilder()
+                                .setName("app")
+                                .setHashedPassword(hash)
+                                .build());
+
+        for (String user : List.of("new", "app")) {
+            assertThatThrownBy(() -> local.logIn(user, "")).hasMessage(AUTH_FAILED);
+            assertThat(local.logIn(user, "secret")).isNotEmpty();
+        }
+    }
+
+    @Test
+    void rejectsAMalformedOrTooExpensiveHash() {
+        local.addUser("app");
+        for (String hash : List.of("*", base64("secret"), base64("$2a$16$" + ".".repeat(53)))) {
+            var addition = AuthUserAddRequest.newBuilder().setName("new").setHashedPassword(hash);
+            var change =
+                    AuthUserChangePasswordRequest.newBuilder()
+                            .setName("app")
+                            .setHashedPassword(hash);
+
+            assertThatThrownBy(() -> local.auth().userAdd(addition.build()))
+                    .hasMessageContaining("hashedPassword");
+            assertThatThrownBy(() -> local.auth().userChangePassword(change.build()))
+                    .hasMessageContaining("hashedPassword");
+        }
+    }
+
+    private static String base64(String text) {
+        return Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8));
     }
 
     @Test

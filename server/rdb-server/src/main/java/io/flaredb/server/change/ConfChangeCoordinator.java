@@ -9,6 +9,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -30,6 +31,7 @@ public final class ConfChangeCoordinator {
     private final ChangeContext context;
     private final Multiset<RegionId> initialTransfers = HashMultiset.create(); // loop only
     private final LongSupplier newPeerIds;
+    private final NamespaceGuard guard;
     private volatile int configuredReplicas; // 0 until the placement driver has reported it
 
     /**
@@ -37,7 +39,9 @@ public final class ConfChangeCoordinator {
      *
      * @param newPeerIds allocates an unused peer ID; may block
      */
-    public ConfChangeCoordinator(ChangeContext context, LongSupplier newPeerIds) {
+    public ConfChangeCoordinator(
+            ChangeContext context, LongSupplier newPeerIds, NamespaceGuard guard) {
+        this.guard = guard;
         this.context = context;
         this.newPeerIds = newPeerIds;
     }
@@ -79,12 +83,22 @@ public final class ConfChangeCoordinator {
      * @return the updated descriptor
      * @throws RegionException NotLeader or ServerIsBusy
      * @throws IllegalArgumentException if the store does not exist
-     * @throws ChangeRejectedException if the store does not respond or rejects the replica
+     * @throws ChangeRejectedException if the store does not respond or rejects the replica, or if
+     *     the {@link NamespaceGuard} denies a copy
      * @throws ChangeFailedException if the replica does not catch up
      */
     public CompletableFuture<Region> addPeer(RegionPeer region, long storeId) {
         Supplier<Peer> newPeer =
-                () -> Peer.newBuilder().setId(newPeerIds.getAsLong()).setStoreId(storeId).build();
+                () -> {
+                    String denial = guard.findDenial(region.range());
+                    if (denial != null) {
+                        throw new ChangeRejectedException(denial);
+                    }
+                    return Peer.newBuilder()
+                            .setId(newPeerIds.getAsLong())
+                            .setStoreId(storeId)
+                            .build();
+                };
         return change(
                 region,
                 before ->

@@ -12,6 +12,8 @@ import java.util.function.Predicate;
  * @param user the caller's name; empty unless the caller is a user
  * @param isAdmin whether the caller is a node, a cluster administrator or the namespace's owner, or
  *     TLS is off
+ * @param clusterHasDedicatedCa whether any node has ever reported a port with its own CA. Such a
+ *     port rejects the cluster's users, and the report does not name its namespace.
  * @param isReadable whether the caller may read a key of the extension's key space; it filters keys
  *     that the request does not name
  * @param auditDenial records a denial that depends on stored data, given a reason that follows the
@@ -22,5 +24,6 @@ public record ExtensionCall(
         ByteString payload,
         String user,
         boolean isAdmin,
+        boolean clusterHasDedicatedCa,
         Predicate<Bytes> isReadable,
         Consumer<String> auditDenial) {}

@@ -1,7 +1,6 @@
 package io.flaredb.server.extension;
 
 import com.google.common.collect.Maps;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
@@ -22,16 +21,13 @@ public final class ExtensionWarnings {
     /** May block. */
     public List<String> of(RegionPeer region) {
         List<String> warnings = new ArrayList<>();
-        KeyRange rest = region.range();
-        for (Namespace namespace;
-                (namespace = engine.extensions().firstNamespace(rest)) != null; ) {
+        for (Namespace namespace : engine.extensions().namespacesIn(region.range())) {
             StoreExtension extension = byType.get(namespace.type());
             String warning =
                     extension == null ? null : extension.warning(engine, region, namespace);
             if (warning != null) {
                 warnings.add(warning);
             }
-            rest = new KeyRange(namespace.range().endExclusive(), rest.endExclusive());
         }
         return warnings;
     }

@@ -3,6 +3,7 @@ package io.flaredb.server.extension;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.ServiceLoader;
@@ -34,6 +35,9 @@ public interface StoreExtension {
      * block.
      */
     @Nullable String warning(StorageEngine engine, RegionPeer region, Namespace namespace);
+
+    /** Returns whether a namespace admits only its own users. Reads one record. */
+    boolean authenticatesUsers(ExtensionStorage storage, Namespace namespace);
 
     /**
      * Decodes and validates a request. Never blocks.

@@ -16,6 +16,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * The URLs at which stores offer the services of extensions. A store reports its URLs in its
@@ -118,17 +119,26 @@ public final class ServiceDirectory {
      * are down, but none that has been decommissioned, replaced or removed.
      */
     public List<Offer> offersOf(String service) {
-        return stores.stream()
-                .filter(each ->
-                        each.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED
-                                && !each.getStore().getAddress().isEmpty()
-                                && each.getStats().containsServiceUrls(service))
+        return members()
+                .filter(each -> each.getStats().containsServiceUrls(service))
                 .map(each ->
                         new Offer(
                                 each.getStore().getId(),
                                 each.getStore().getAddress(),
                                 each.getStats().getServiceUrlsOrThrow(service)))
                 .toList();
+    }
+
+    /** Returns the number of stores, which are selected as for {@link #offersOf}. */
+    public long storeCount() {
+        return members().count();
+    }
+
+    private Stream<StoreStatus> members() {
+        return stores.stream()
+                .filter(each ->
+                        each.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED
+                                && !each.getStore().getAddress().isEmpty());
     }
 
     /**

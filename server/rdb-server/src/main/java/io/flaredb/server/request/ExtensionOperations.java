@@ -19,6 +19,7 @@ import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
@@ -35,14 +36,20 @@ final class ExtensionOperations {
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
+    private final NamespaceGuard guard;
     private final RegionRouter router;
 
     private final Map<String, StoreExtension> byType =
             Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
 
-    ExtensionOperations(StorageEngine engine, KvAuthorizer authorizer, RegionRouter router) {
+    ExtensionOperations(
+            StorageEngine engine,
+            KvAuthorizer authorizer,
+            NamespaceGuard guard,
+            RegionRouter router) {
         this.engine = engine;
         this.authorizer = authorizer;
+        this.guard = guard;
         this.router = router;
     }
 
@@ -67,6 +74,8 @@ final class ExtensionOperations {
                             .formatted(namespace.type(), byType.keySet()));
         }
         String logName = method.logName(request);
+        authorizer.rejectIfDenied(
+                logName, caller, guard.findDenial(namespace, request.getPortSecret()));
         Privileges privileges = authorizer.privilegesOf(logName, caller);
         boolean isAdmin = privileges.isClusterAdmin() || caller.owns(namespace);
         ExtensionOperation operation =
@@ -77,6 +86,7 @@ final class ExtensionOperations {
                                 request.getPayload(),
                                 caller.userName(),
                                 isAdmin,
+                                authorizer.access().policy().getEtcdCaKeysCount() > 0,
                                 key -> privileges.allows(KeyAccess.READ, key),
                                 reason -> authorizer.forbid(logName, caller, reason)));
         if (operation.permissions().needsAdmin() && !isAdmin) {

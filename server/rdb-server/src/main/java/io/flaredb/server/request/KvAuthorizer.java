@@ -12,6 +12,7 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.message.ResponseMapper;
 import io.grpc.Status;
 import io.grpc.StatusException;
@@ -228,6 +229,13 @@ public record KvAuthorizer(AccessControl access) {
                 .formatted(
                         range.startInclusive().isEmpty() ? "the start" : range.startInclusive(),
                         range.endExclusive().isEmpty() ? "the end" : range.endExclusive());
+    }
+
+    /** Records and throws a denial of the {@link NamespaceGuard}, unless that is null. */
+    void rejectIfDenied(String method, CallerIdentity caller, @Nullable String denial) {
+        if (denial != null) {
+            throw deny(method, caller, Status.PERMISSION_DENIED.withDescription(denial));
+        }
     }
 
     /** Records a denial, and returns it. */

@@ -18,6 +18,7 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.readsnapshot.SnapshotCoordinator;
@@ -94,6 +95,7 @@ public final class KvHandler {
             TransactionCoordinator transactions,
             SnapshotCoordinator snapshots,
             SnapshotParticipant snapshotSteps,
+            NamespaceGuard namespaceGuard,
             TrafficMeter traffic,
             Consumer<Throwable> onCorruption) {
         this.router = router;
@@ -116,10 +118,12 @@ public final class KvHandler {
                         environment.clock());
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
-        new RestoreOperations(engine, authorizer, environment.meterRegistry()).addTo(operations);
+        new RestoreOperations(
+                        engine, authorizer, namespaceGuard, router, environment.meterRegistry())
+                .addTo(operations);
         new TransactionOperations(transactions, authorizer).addTo(operations);
         new SnapshotOperations(snapshots, snapshotSteps, authorizer).addTo(operations);
-        new ExtensionOperations(engine, authorizer, router).addTo(operations);
+        new ExtensionOperations(engine, authorizer, namespaceGuard, router).addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),

@@ -23,10 +23,12 @@ import io.flaredb.proto.kv.RestoreRegionResponse;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.readsnapshot.ReadSource;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.ScanPage;
@@ -39,6 +41,7 @@ import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Function;
 
 /** The entries of {@link KvOperations} that create and restore a backup. Thread-safe. */
 final class RestoreOperations {
@@ -46,11 +49,20 @@ final class RestoreOperations {
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
+    private final NamespaceGuard guard;
+    private final RegionRouter router;
     private final Counter loadedBytes;
 
-    RestoreOperations(StorageEngine engine, KvAuthorizer authorizer, MeterRegistry registry) {
+    RestoreOperations(
+            StorageEngine engine,
+            KvAuthorizer authorizer,
+            NamespaceGuard guard,
+            RegionRouter router,
+            MeterRegistry registry) {
         this.engine = engine;
         this.authorizer = authorizer;
+        this.guard = guard;
+        this.router = router;
         this.loadedBytes =
                 Counter.builder("flaredb.restore.loaded.bytes")
                         .description(
@@ -74,12 +86,19 @@ final class RestoreOperations {
         }
         Bytes start = Bytes.wrap(request.getStartKey().toByteArray());
         boolean countOnly = request.getCountOnly();
+        Function<ReadSource.View, ExportExtensionsResponse> page =
+                view -> {
+                    authorizer.rejectIfDenied(
+                            KvMethod.EXPORT_EXTENSIONS.name(),
+                            caller,
+                            guard.findDenial(view.range()));
+                    return exportPage(view, start, countOnly);
+                };
         return new KvOperation.Read<>(
                 new KeyScope.Routing(KeyScope.of(Namespace.routingKey(start))),
                 request.getSerializedSize(),
                 null,
-                new ReadSource(engine)
-                        .bind(request.getContext(), view -> exportPage(view, start, countOnly)));
+                new ReadSource(engine).bind(request.getContext(), page));
     }
 
     private static ExportExtensionsResponse exportPage(
@@ -107,10 +126,15 @@ final class RestoreOperations {
                         BackupEntry.newBuilder()
                                 .setExtension(true)
                                 .setKey(ByteStrings.toProto(entry.key()))
-                                .setValue(ByteStrings.toProto(entry.value())));
+                                .setValue(ByteStrings.toProto(backedUpValue(entry))));
             }
         }
         return response.build();
+    }
+
+    private static Bytes backedUpValue(RawEntry entry) {
+        Namespace namespace = RestoreStep.LoadExtensions.namespaceOf(entry);
+        return ExtensionExecutors.extensionOf(namespace).backedUpValue(namespace, entry);
     }
 
     private static boolean isBackedUp(KvView data, RawEntry entry) {
@@ -169,6 +193,9 @@ final class RestoreOperations {
         authorizer.requireClusterAdmin(KvMethod.RESTORE_REGION.name(), caller);
         RegionId id = regionOf(request.getContext());
         RestoreStep step = stepOf(request);
+        if (step instanceof RestoreStep.Close) {
+            checkReplaceable(id, caller);
+        }
         int sizeBytes = request.getLoad().getSerializedSize();
         String arguments =
                 request.hasLoad()
@@ -190,6 +217,17 @@ final class RestoreOperations {
                             .setStatus(statusOf(engine.applyState(id)))
                             .build();
                 });
+    }
+
+    /** Only the client requires an empty region. The data of an unfinished attempt may go. */
+    private void checkReplaceable(RegionId id, CallerIdentity caller) {
+        RegionPeer region = router.find(id.value());
+        if (guard.isActive()
+                && region != null
+                && RestorePhase.of(engine.applyState(id)) != RestorePhase.LOADING) {
+            authorizer.rejectIfDenied(
+                    KvMethod.RESTORE_REGION.name(), caller, guard.findDenial(region.range()));
+        }
     }
 
     private static RegionId regionOf(RegionContext target) {
@@ -245,7 +283,15 @@ final class RestoreOperations {
                                 .formatted(namespace.type(), ExtensionExecutors.types()));
             }
         }
-        return step;
+        return new RestoreStep.LoadExtensions(
+                step.entries().stream().map(RestoreOperations::withNewSecrets).toList());
+    }
+
+    private static RawEntry withNewSecrets(RawEntry entry) {
+        Namespace namespace = RestoreStep.LoadExtensions.namespaceOf(entry);
+        return new RawEntry(
+                entry.key(),
+                ExtensionExecutors.extensionOf(namespace).withNewSecrets(namespace, entry));
     }
 
     private static RestoreStep.Entry entryOf(BackupEntry entry) {

@@ -22,7 +22,7 @@ final class FakeStoreAdmin implements StoreAdminClient {
 
     /** Returns a coordinator that calls this client, and allocates only one peer ID. */
     ConfChangeCoordinator coordinatorOn(StoreNode node, long peerId) {
-        return new ConfChangeCoordinator(contextOn(node), () -> peerId);
+        return new ConfChangeCoordinator(contextOn(node), () -> peerId, node.namespaceGuard());
     }
 
     ChangeContext contextOn(StoreNode node) {

@@ -85,7 +85,7 @@ class EtcdSnapshotIT {
     @Test
     void usersKeepTheirPasswordsAndPermissionsOnThreeNodesAndBack() throws IOException {
         try (EtcdEndpoint source = EtcdEndpoint.etcd(directory);
-                EtcdCluster cluster = new EtcdCluster(directory)) {
+                EtcdCluster cluster = new EtcdCluster(directory, null, List.of("--insecure"))) {
             source.awaitVersion();
             for (String command :
                     List.of(
