@@ -258,7 +258,9 @@ class ConsistentReadTest {
         assertThat(db.cas().count(range)).isOne();
         db.cas().forEach(range, ScanOptions.DEFAULT, _ -> {});
 
-        assertThat(sender.responses).hasSize(4);
+        assertThat(sender.responses)
+                .hasSize(4)
+                .contains(CountResponse.newBuilder().setCount(1).build());
     }
 
     @Test

@@ -48,10 +48,12 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
+import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.engine.VersionFloorReader;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -383,8 +385,7 @@ final class KvOperations {
         Function<RegionPeer, CountResponse> read =
                 source.bind(
                         request.getContext(),
-                        (view, live) ->
-                                ResponseMapper.count(live.count(view.clip(range), COUNT_PAGE_KEYS)),
+                        (view, live) -> countLive(request, view.clip(range), live),
                         view ->
                                 ResponseMapper.count(
                                         view.data()
@@ -393,6 +394,21 @@ final class KvOperations {
         var scope = new KeyScope.ScanRange(range, false);
         return new Read<>(scope, request.getSerializedSize(), null, read, Footprint.reading(range))
                 .scanning(COUNT_PAGE_KEYS);
+    }
+
+    /**
+     * A page that ends early is counted again with its versions. The client could not know that it
+     * would have to validate it.
+     */
+    private CountResponse countLive(CountRequest request, KeyRange range, VersionFloorReader live) {
+        boolean isStale = request.getContext().getStaleRead();
+        if (isStale || !request.getSummarizeVersions()) {
+            CountPage page = engine.countVersioned(range, COUNT_PAGE_KEYS);
+            if (isStale || page.resumeKey() == null) {
+                return ResponseMapper.count(page);
+            }
+        }
+        return ResponseMapper.count(live.count(range, COUNT_PAGE_KEYS));
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

@@ -117,7 +117,9 @@ sealed interface ObservedPage {
             implements ObservedPage {
         @Override
         public CompletableFuture<Boolean> isUnchanged(KvSender kv, Deadline deadline) {
-            var request = KvMessageMapper.withRange(CountRequest.getDefaultInstance(), range);
+            var request =
+                    KvMessageMapper.withRange(
+                            CountRequest.newBuilder().setSummarizeVersions(true).build(), range);
             return kv.read(
                     KvMethod.CAS_COUNT,
                     range.startInclusive(),

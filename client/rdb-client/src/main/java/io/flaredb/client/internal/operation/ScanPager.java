@@ -67,6 +67,17 @@ public final class ScanPager {
             boolean reverse,
             Function<R, List<E>> entries,
             Deadline deadline) {
+        return readRegionPage(kv, method, _ -> request, range, reverse, entries, deadline);
+    }
+
+    private static <Q, R, E> CompletableFuture<Page<E>> readRegionPage(
+            KvSender kv,
+            KvMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            KeyRange range,
+            boolean reverse,
+            Function<R, List<E>> entries,
+            Deadline deadline) {
         Bytes routingKey = reverse ? lastKeyBefore(range.endExclusive()) : range.startInclusive();
         if (!range.contains(routingKey)) { // no valid key fits in the range
             return emptyPage();
@@ -76,7 +87,8 @@ public final class ScanPager {
                 routingKey,
                 region ->
                         MessageFields.withContext(
-                                KvMessageMapper.withRange(request, range.intersect(region.range())),
+                                KvMessageMapper.withRange(
+                                        request.apply(region), range.intersect(region.range())),
                                 region.context()),
                 (region, response) ->
                         new Page<>(
@@ -197,10 +209,15 @@ public final class ScanPager {
             KvMethod<CountRequest, CountResponse> method,
             KeyRange range,
             Deadline deadline) {
-        return readPage(
+        return readRegionPage(
                 kv,
                 method,
-                CountRequest.getDefaultInstance(),
+                // Only a page that another one follows may need a validation.
+                region ->
+                        CountRequest.newBuilder()
+                                .setSummarizeVersions(
+                                        !range.intersect(region.range()).equals(range))
+                                .build(),
                 range,
                 false,
                 response -> List.of(response.getCount()),
