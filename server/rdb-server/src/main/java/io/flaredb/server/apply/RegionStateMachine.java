@@ -44,6 +44,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         /** Returns the peers in the current metadata. Any thread. */
         List<RaftPeer> peers();
 
+        /** Returns whether no committed descriptor is known to list this peer. Any thread. */
+        boolean isMembershipAssumed();
+
         /**
          * Publishes the range and the merge phase that the state machine has applied. Apply thread
          * only.
@@ -259,8 +262,8 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         }
 
         /**
-         * Skips checks that were already in the log at startup. They are replayed at every start,
-         * there may be thousands, and no client is waiting for them.
+         * Skips checks that were already in the log at startup, and those that precede a new
+         * replica's membership. There may be thousands, and no client or peer is waiting for them.
          */
         @Override
         public void computeHash(long checkId, long index) {
@@ -268,8 +271,10 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             long generation = generation();
             boolean isUncheckedCopy =
                     replica.engine.applyState(replica.kv.region()).isUncheckedCopy();
+            boolean isJoining =
+                    lastIndexAtStart == 0 && replica.descriptorHolder.isMembershipAssumed();
             CompletableFuture<RegionChecksum> computed =
-                    Long.compareUnsigned(index, lastIndexAtStart) > 0
+                    Long.compareUnsigned(index, lastIndexAtStart) > 0 && !isJoining
                             ? replica.worker.start(replica.kv.region(), bounds.range())
                             : CompletableFuture.failedFuture(
                                     new ConsistencyCheckException(

@@ -71,6 +71,7 @@ public final class ReplicaMetadata implements RegionStateMachine.DescriptorHolde
      * Returns whether the local descriptor lists this peer although no committed descriptor does.
      * The flag is not persisted.
      */
+    @Override
     public boolean isMembershipAssumed() {
         return current().getEpoch().getConfVersion() <= assumedConfVersion.get();
     }

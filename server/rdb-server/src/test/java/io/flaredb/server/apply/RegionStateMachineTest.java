@@ -62,6 +62,7 @@ class RegionStateMachineTest {
     private StorageEngine engine;
     private RegionStateMachine machine;
     private long index;
+    private boolean isJoining;
 
     @BeforeEach
     void open() {
@@ -148,6 +149,16 @@ class RegionStateMachineTest {
                 .isEqualTo(newest + 1);
     }
 
+    @Test
+    void newReplicaSkipsChecksLoggedBeforeItJoined() {
+        isJoining = true;
+        assertThatThrownBy(this::check)
+                .hasCause(new ConsistencyCheckException("the replica was started after the check"));
+
+        isJoining = false;
+        assertThat(check().checksum().casKeys()).isOne();
+    }
+
     /** A split and a merge can restore the range, with the keys of an unchecked copy. */
     @Test
     void onlyAConfirmationInTheCurrentEpochClearsTheMarkOfAnUncheckedCopy() {
@@ -185,8 +196,12 @@ class RegionStateMachineTest {
         return new RaftCommand.Write(command);
     }
 
-    private static final class EmptyDescriptorHolder
-            implements RegionStateMachine.DescriptorHolder {
+    private final class EmptyDescriptorHolder implements RegionStateMachine.DescriptorHolder {
+        @Override
+        public boolean isMembershipAssumed() {
+            return isJoining;
+        }
+
         @Override
         public Region current() {
             return Region.getDefaultInstance();
