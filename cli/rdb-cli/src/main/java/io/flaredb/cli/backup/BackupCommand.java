@@ -90,6 +90,7 @@ public final class BackupCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
+            warnIfReplicasDiffer(db, output);
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
                     base == null
@@ -104,6 +105,16 @@ public final class BackupCommand extends CommandGroup {
                 reportOmittedKeys(info, output);
             }
             return ExitCode.OK;
+        }
+
+        /** The regions keep serving after a rollback has lost writes that only one store has. */
+        private static void warnIfReplicasDiffer(FlareDb db, Output output) {
+            if (db.cluster().stores().stream()
+                    .flatMap(store -> store.stats().stream())
+                    .anyMatch(stats -> !stats.inconsistencies().isEmpty())) {
+                output.diagnostic(
+                        "warning: replicas differ, so this backup may have damaged data; keep the older backups, and run 'flaredb health'");
+            }
         }
 
         private BackupInfo create(FlareDb db, BackupOptions settings) {
