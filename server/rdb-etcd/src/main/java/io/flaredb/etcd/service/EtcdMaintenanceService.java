@@ -103,14 +103,17 @@ public record EtcdMaintenanceService(
             throw UnofferedMethods.failure(
                     "activating the alarm CORRUPT", "use 'flaredb region check-consistency'");
         }
-        return keySpace.execute(KeySpaceRequest.newBuilder().setAlarm(request).build(), context)
+        boolean isGet = request.getAction() == AlarmRequest.AlarmAction.GET;
+        KeySpaceRequest call = KeySpaceRequest.newBuilder().setAlarm(request).build();
+        // A key space whose replicas differ rejects linearizable reads.
+        boolean isStale = isGet && !keySpace.corruptAlarms().isEmpty();
+        return (isStale ? keySpace.readReplica(call, context) : keySpace.execute(call, context))
                 .thenApply(response -> {
                     boolean isFiltered = request.getAlarm() != AlarmType.NONE;
                     var alarms =
                             AlarmResponse.newBuilder()
                                     .setHeader(keySpace.header(response.getRevision()));
                     // CORRUPT cannot be deactivated. It ends when the replicas agree.
-                    boolean isGet = request.getAction() == AlarmRequest.AlarmAction.GET;
                     Stream.concat(
                                     response.getAlarm().getAlarmsList().stream(),
                                     isGet ? keySpace.corruptAlarms().stream() : Stream.empty())

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.AlarmMember;
@@ -73,6 +74,31 @@ class CorruptAlarmTest {
             assertThat(db.cluster().checkRegion(1).isConsistent()).isTrue();
 
             await().atMost(DEADLINE).until(() -> maintenance.alarm(list).getAlarmsCount() == 0);
+        }
+    }
+
+    @Test
+    void keySpaceWhoseReplicasDifferStillListsTheAlarm() {
+        try (TestKeySpace space = new TestKeySpace(directory.resolve("first"));
+                StoreServer second = startStore(space, "second");
+                FlareDb db = space.connectNative()) {
+            var maintenance = MaintenanceGrpc.newBlockingStub(space.channel());
+            AlarmRequest list = AlarmRequest.getDefaultInstance();
+            maintenance.alarm(list); // waits for the key space's region
+            Bytes prefix = Namespace.of("etcd", "default").prefix();
+            long region = space.cluster().store().node().regionOf(prefix).id().value();
+            db.cluster().addPeer(region, 2);
+            WriteSet writes = new WriteSet();
+            writes.add(new Mutation(ColumnFamily.RAW, prefix, new byte[1]));
+            second.node().engine().replicas().stageRegionState(writes);
+
+            assertThat(db.cluster().checkRegion(region).isConsistent()).isFalse();
+
+            await().atMost(DEADLINE)
+                    .until(() ->
+                            maintenance.status(StatusRequest.getDefaultInstance()).getErrorsCount()
+                                    == 2);
+            assertThat(maintenance.alarm(list).getAlarmsCount()).isEqualTo(2);
         }
     }
 
