@@ -3,6 +3,7 @@ package io.flaredb.etcd.service;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.auth.KeySpaceUser;
+import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.Payloads;
@@ -86,7 +87,7 @@ public final class KeySpaceClient {
         this.node = node;
         this.namespace = namespace;
         this.prefix = ByteStrings.toProto(namespace.prefix());
-        this.portSecret = node.namespaceGuard().portSecret(namespace);
+        this.portSecret = node.namespaceGuard().portSecret(namespace, Passwords::newKey);
     }
 
     /** Like {@link #AS_NODE}, but each forwarded request has a timeout. */

@@ -7,10 +7,10 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.storage.engine.ExtensionStorage;
 import java.security.MessageDigest;
-import java.security.SecureRandom;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,8 +22,6 @@ import org.jspecify.annotations.Nullable;
  * another store. Thread-safe.
  */
 public final class NamespaceGuard {
-    private static final int SECRET_BYTES = 32;
-
     private final ExtensionStorage storage;
     private final boolean isActive;
     private final Map<String, StoreExtension> byType =
@@ -45,17 +43,14 @@ public final class NamespaceGuard {
     /**
      * Returns the secret that marks the requests of a namespace's port. An identity would not do,
      * because the store retries its own requests over the network.
+     *
+     * @param newSecret supplies unpredictable bytes for the first port of a namespace
      */
-    public ByteString portSecret(Namespace namespace) {
+    public ByteString portSecret(Namespace namespace, Supplier<ByteString> newSecret) {
         return isActive
-                ? ByteString.copyFrom(portSecrets.computeIfAbsent(namespace, _ -> newSecret()))
+                ? ByteString.copyFrom(
+                        portSecrets.computeIfAbsent(namespace, _ -> newSecret.get().toByteArray()))
                 : ByteString.EMPTY;
-    }
-
-    private static byte[] newSecret() {
-        byte[] secret = new byte[SECRET_BYTES];
-        new SecureRandom().nextBytes(secret);
-        return secret;
     }
 
     /**
