@@ -24,7 +24,7 @@ public interface AsyncCasKv {
      * Writes a key unconditionally and returns its version. See {@link CasKv#put(Bytes, Bytes)}.
      */
     default CompletableFuture<Long> put(Bytes key, Bytes value) {
-        return put(key, value, Expiry.keep());
+        return put(key, value, Expiry.none());
     }
 
     /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's {@link Expiry}. */

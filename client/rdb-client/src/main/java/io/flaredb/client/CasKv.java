@@ -18,8 +18,9 @@ import java.util.function.Function;
  * key is deleted and created again. Versions are unsigned 64-bit numbers; format them with {@link
  * Long#toUnsignedString(long)}.
  *
- * <p>A key can have a time to live or belong to a lease; see {@link Expiry}. A write without an
- * expiry argument keeps the expiry that the key has.
+ * <p>A key can have a time to live or belong to a lease; see {@link Expiry}. Without an expiry
+ * argument, a put that names no version makes the key permanent, and every other write keeps the
+ * key's expiry.
  *
  * <p>{@link #batchGet}, {@link #count}, {@link #forEach} and the scans that return a list are
  * linearizable: the result is the state at one moment during the call, in all regions. A result of
@@ -46,8 +47,9 @@ public interface CasKv {
     CasResult put(Bytes key, long expectedVersion, Bytes value, Expiry expiry);
 
     /**
-     * Sets the value of a key regardless of its version, creating the key if necessary. The version
-     * advances exactly once, however often the request is retried.
+     * Sets the value of a key regardless of its version, creating the key if necessary. The key
+     * loses its TTL or lease. The version advances exactly once, however often the request is
+     * retried.
      *
      * @return the new version: greater than any that the key has had. For an existing key it is
      *     normally the previous version plus 1, but versions jump after a disaster recovery
@@ -55,10 +57,10 @@ public interface CasKv {
      *     {@link WriteOutcome.Swap} with the new version, or {@link WriteOutcome.NotApplied}
      */
     default long put(Bytes key, Bytes value) {
-        return put(key, value, Expiry.keep());
+        return put(key, value, Expiry.none());
     }
 
-    /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's {@link Expiry}. */
+    /** Like {@link #put(Bytes, Bytes)}, but sets or keeps the key's {@link Expiry}. */
     long put(Bytes key, Bytes value, Expiry expiry);
 
     /**

@@ -44,14 +44,14 @@ public sealed interface CasOperation {
     }
 
     /**
-     * Returns an operation that sets the value of a key regardless of its version. Combine it with
-     * {@link #check} to guard a write with the version of another key.
+     * Returns an operation that sets the value of a key regardless of its version, and removes its
+     * TTL or lease. Combine it with {@link #check} to guard a write with the version of another key.
      */
     static CasOperation put(Bytes key, Bytes value) {
-        return put(key, value, Expiry.keep());
+        return put(key, value, Expiry.none());
     }
 
-    /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's expiry. */
+    /** Like {@link #put(Bytes, Bytes)}, but sets or keeps the key's expiry. */
     static CasOperation put(Bytes key, Bytes value, Expiry expiry) {
         return new Put(key, value, expiry);
     }

@@ -40,14 +40,15 @@ public sealed interface Expiry {
     }
 
     /**
-     * Returns the default, which keeps the key's deadline or lease. The TTL does not restart. A key
-     * that the write creates does not expire.
+     * Returns an expiry that keeps the key's deadline or lease. The TTL does not restart. A key
+     * that the write creates does not expire. This is the default of a compare-and-swap, an update
+     * and an increment.
      */
     static Expiry keep() {
         return new Keep();
     }
 
-    /** Returns an expiry that removes the key's TTL or lease. */
+    /** Returns an expiry that removes the key's TTL or lease. This is the default of a put without a version. */
     static Expiry none() {
         return new None();
     }

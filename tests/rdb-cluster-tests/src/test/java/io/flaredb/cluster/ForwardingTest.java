@@ -1,5 +1,6 @@
 package io.flaredb.cluster;
 
+import io.flaredb.proto.kv.CasOperation;
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -323,6 +324,23 @@ class ForwardingTest {
         assertThat(kv().rawCount(CountRequest.getDefaultInstance()).getCount()).isZero();
         assertThat(kv().resolveWrite(resolve(increment.getRequestId(), "z")).getIncrement())
                 .isEqualTo(first);
+    }
+
+    @Test
+    void putWithoutAnExpiryRemovesTheTtlUnlessItKeepsIt() {
+        var put = CasPutRequest.newBuilder().setKey(copyFromUtf8("a")).build();
+        var expiring = put.toBuilder().setExpiry(ExpiryChange.newBuilder().setTtlMs(3_600_000));
+        var operation = CasOperation.newBuilder().setKey(put.getKey()).setPut(put.getValue());
+        var get = CasGetRequest.newBuilder().setKey(put.getKey()).build();
+        for (boolean keep : List.of(true, false)) {
+            kv().casPut(expiring.build());
+            kv().casPut(put.toBuilder().setKeepExpiry(keep).build());
+            assertThat(kv().casGet(get).hasTtlMs()).isEqualTo(keep);
+            kv().casPut(expiring.build());
+            kv().casBatch(CasBatchRequest.newBuilder().addOperations(operation.setKeepExpiry(keep)).build());
+            assertThat(kv().casGet(get).hasTtlMs()).isEqualTo(keep);
+        }
+        failure(() -> kv().casPut(expiring.setKeepExpiry(true).build()), Status.Code.INVALID_ARGUMENT);
     }
 
     @Test

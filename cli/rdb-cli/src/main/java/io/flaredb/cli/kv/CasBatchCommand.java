@@ -27,7 +27,7 @@ import picocli.CommandLine.TypeConversionException;
                         + " expected versions.",
         footer = {
             "%nPrints each key and its new version: puts first, then deletes, then checks.",
-            "--ttl, --lease and --no-ttl apply to the key of every --put.",
+            "The TTL and lease options apply to the key of every --put.",
             "Use --encoding hex or base64 for a VALUE that starts with a dash.",
             "%nExit code 3: a key is not at its expected version; nothing was changed.",
             "%nExample: transfer a lease only if the configuration is unchanged",
@@ -95,7 +95,7 @@ final class CasBatchCommand extends ClientCommand {
 
     private List<CasOperation> operations() {
         List<CasOperation> operations = new ArrayList<>();
-        Expiry expiry = expiryOptions.expiry();
+        Expiry expiry = expiryOptions.expiry(Expiry.keep());
         if (puts.isEmpty() && !(expiry instanceof Expiry.Keep)) {
             throw new UsageException("a TTL or lease option requires at least one --put");
         }
@@ -105,7 +105,7 @@ final class CasBatchCommand extends ClientCommand {
             Bytes value = options.decode("VALUE", puts.get(i + 2));
             operations.add(
                     version.equals("any")
-                            ? CasOperation.put(key, value, expiry)
+                            ? CasOperation.put(key, value, expiryOptions.expiry(Expiry.none()))
                             : CasOperation.swap(key, version("--put", version), value, expiry));
         }
         for (int i = 0; i < deletes.size(); i += PAIR_ARITY) {

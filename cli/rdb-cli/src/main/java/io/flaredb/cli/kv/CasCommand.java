@@ -88,7 +88,7 @@ public final class CasCommand extends CommandGroup {
                 converter = VersionOrAny.class,
                 description =
                         "The version that the key must have; 0 means that it must not exist. With"
-                                + " 'any', the key is written regardless of its version.")
+                                + " 'any', the key is written regardless of its version, and loses its TTL or lease.")
         private OptionalLong expected;
 
         @Mixin private ExpiryOptions.OfUpsert expiryOptions;
@@ -96,7 +96,7 @@ public final class CasCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes key = put.key(options);
-            Expiry expiry = expiryOptions.expiry();
+            Expiry expiry = expiryOptions.expiry(expected.isPresent() ? Expiry.keep() : Expiry.none());
             Bytes value = put.value(options);
             CasResult result =
                     WriteOutcomeResolver.swap(() ->
@@ -135,7 +135,7 @@ public final class CasCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes name = options.decode("KEY", key);
-            Expiry expiry = expiryOptions.expiry();
+            Expiry expiry = expiryOptions.expiry(Expiry.keep());
             IncrementResult result =
                     WriteOutcomeResolver.increment(() -> db.cas().increment(name, delta, expiry));
             String value = Long.toString(result.value());

@@ -16,7 +16,7 @@ class ExpiryOptions {
     @Option(
             names = "--ttl",
             description =
-                    "Delete the key after this time, from 1ms to 3650d. Units: ms, s, m, h, d. Default: the key keeps its deadline or lease.")
+                    "Delete the key after this time, from 1ms to 3650d. Units: ms, s, m, h, d.")
     private @Nullable Duration ttl;
 
     @Option(
@@ -28,7 +28,8 @@ class ExpiryOptions {
     @Option(names = "--no-ttl", description = "Remove the key's TTL or lease.")
     private boolean noTtl;
 
-    Expiry expiry() {
+    /** Returns the expiry that the options select, or {@code otherwise} if none is given. */
+    Expiry expiry(Expiry otherwise) {
         if (countGiven() > 1) {
             throw new UsageException("specify only one of --ttl, --lease and --no-ttl");
         }
@@ -38,7 +39,7 @@ class ExpiryOptions {
         if (lease != null) {
             return Expiry.lease(lease);
         }
-        return noTtl ? Expiry.none() : Expiry.keep();
+        return noTtl ? Expiry.none() : otherwise;
     }
 
     /** Returns an expiry that changes an existing key. */
@@ -46,7 +47,7 @@ class ExpiryOptions {
         if (countGiven() == 0) {
             throw new UsageException("specify --ttl, --lease or --no-ttl");
         }
-        return expiry();
+        return expiry(Expiry.none());
     }
 
     long countGiven() {
@@ -61,13 +62,26 @@ class ExpiryOptions {
                 description = "Like --ttl, but only if the write creates the key.")
         private @Nullable Duration ttlIfCreated;
 
+        @Option(
+                names = "--keep-ttl",
+                description =
+                        "Keep the key's deadline or lease. This is the default, except for a put with the version 'any'.")
+        private boolean keepTtl;
+
         @Override
-        Expiry expiry() {
-            if (ttlIfCreated != null && countGiven() > 0) {
+        Expiry expiry(Expiry otherwise) {
+            if (keepTtl && (ttlIfCreated != null || countGiven() > 0)) {
+                throw new UsageException(
+                        "--keep-ttl cannot be combined with --ttl, --ttl-if-created, --lease or --no-ttl");
+            }
+            if (ttlIfCreated == null) {
+                return super.expiry(keepTtl ? Expiry.keep() : otherwise);
+            }
+            if (countGiven() > 0) {
                 throw new UsageException(
                         "--ttl-if-created cannot be combined with --ttl, --lease or --no-ttl");
             }
-            return ttlIfCreated == null ? super.expiry() : Expiry.afterIfCreated(ttlIfCreated);
+            return Expiry.afterIfCreated(ttlIfCreated);
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.cli.kv;
 
+import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -59,6 +60,18 @@ class ExpiryCommandsTest {
 
         output("cas increment a --no-ttl");
         assertThat(output("cas get a")).matches("\\d+\n3\n");
+    }
+
+    @Test
+    void unconditionalPutRemovesTheTtlUnlessItKeepsIt() {
+        for (String put : List.of("cas put a 2 --expect any", "cas batch --put a any 2")) {
+            output("cas put a 1 --expect any --ttl 1h");
+            output(put + " --keep-ttl");
+            assertThat(output("cas get a")).contains("ttl");
+            output(put);
+            assertThat(output("cas get a")).doesNotContain("ttl");
+            assertThat(run(put + " --keep-ttl --no-ttl").exitCode()).isEqualTo(2);
+        }
     }
 
     @Test

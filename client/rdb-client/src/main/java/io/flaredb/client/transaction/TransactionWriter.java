@@ -8,13 +8,13 @@ import io.flaredb.client.Expiry;
  * never block. See {@link Transaction} for limits and errors.
  */
 public interface TransactionWriter {
-    /** Writes a key, and keeps its expiry. */
+    /** Writes a key, and removes its TTL or lease. */
     default void put(Bytes key, Bytes value) {
-        put(key, value, Expiry.keep());
+        put(key, value, Expiry.none());
     }
 
     /**
-     * Writes a key, and sets or clears its expiry. A TTL counts from the commit. If a lease has
+     * Writes a key, and sets or keeps its expiry. A TTL counts from the commit. If a lease has
      * ended, the transaction fails with {@link io.flaredb.client.LeaseEndedException}.
      */
     void put(Bytes key, Bytes value, Expiry expiry);

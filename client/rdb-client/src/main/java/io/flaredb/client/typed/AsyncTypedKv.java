@@ -50,7 +50,7 @@ public final class AsyncTypedKv<V> {
 
     /** See {@link TypedKv#put(String, Object)}. */
     public CompletableFuture<Long> put(String key, V value) {
-        return put(key, value, Expiry.keep());
+        return put(key, value, Expiry.none());
     }
 
     /** Like {@link #put(String, Object)}, but also sets or clears the key's expiry. */

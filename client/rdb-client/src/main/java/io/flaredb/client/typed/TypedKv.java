@@ -109,10 +109,10 @@ public final class TypedKv<V> {
      * CasKv#put(Bytes, Bytes)}.
      */
     public long put(String key, V value) {
-        return put(key, value, Expiry.keep());
+        return put(key, value, Expiry.none());
     }
 
-    /** Like {@link #put(String, Object)}, but also sets or clears the key's expiry. */
+    /** Like {@link #put(String, Object)}, but sets or keeps the key's expiry. */
     public long put(String key, V value, Expiry expiry) {
         return cas.put(mapper.encodeKey(key), mapper.encode(key, value), expiry);
     }

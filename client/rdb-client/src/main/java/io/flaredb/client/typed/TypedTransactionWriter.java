@@ -19,12 +19,12 @@ public abstract sealed class TypedTransactionWriter<V>
         this.mapper = mapper;
     }
 
-    /** Writes a key, and keeps its expiry. */
+    /** Writes a key, and removes its TTL or lease. */
     public void put(String key, V value) {
-        put(key, value, Expiry.keep());
+        put(key, value, Expiry.none());
     }
 
-    /** Writes a key, and sets or clears its expiry. */
+    /** Writes a key, and sets or keeps its expiry. */
     public void put(String key, V value, Expiry expiry) {
         tx.put(mapper.encodeKey(key), mapper.encode(key, value), expiry);
     }

@@ -142,7 +142,10 @@ public final class KvRequestValidator {
                 throw new IllegalArgumentException("key " + key + " is in the batch twice");
             }
             long expected = operation.getExpectedVersion();
-            ExpiryChange expiry = expiry(operation.hasExpiry(), operation.getExpiry());
+            ExpiryChange expiry =
+                    operation.hasPut() || operation.getKeepExpiry()
+                            ? expiryOfPut(operation.hasExpiry(), operation.getExpiry(), operation.getKeepExpiry())
+                            : expiry(operation.hasExpiry(), operation.getExpiry());
             if (operation.hasExpiry()
                     && (operation.hasDelete() || operation.hasRemove() || operation.hasCheck())) {
                 throw new IllegalArgumentException(
@@ -181,7 +184,16 @@ public final class KvRequestValidator {
         return validated;
     }
 
-    /** Converts the optional expiry field of a write. An absent field keeps the key's expiry. */
+    /** Converts the expiry fields of a put without a version. Absent fields remove the expiry. */
+    public static ExpiryChange expiryOfPut(
+            boolean present, io.flaredb.proto.kv.ExpiryChange expiry, boolean keep) {
+        if (present && keep) {
+            throw new IllegalArgumentException("the write has expiry and keep_expiry; set only one");
+        }
+        return present || keep ? expiry(present, expiry) : ExpiryChange.CLEAR;
+    }
+
+    /** Converts the optional expiry field of another write. An absent field keeps the key's expiry. */
     public static ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
         if (!present) {
             return ExpiryChange.KEEP;

@@ -254,7 +254,7 @@ final class KvOperations {
                 new Command.CasPut(
                         key,
                         KvRequestValidator.value(request.getValue()),
-                        KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
+                        KvRequestValidator.expiryOfPut(request.hasExpiry(), request.getExpiry(), request.getKeepExpiry())),
                 request.getRequestId(),
                 ResponseMapper::casPut);
     }

@@ -110,6 +110,40 @@ abstract class ExpiryContract {
     }
 
     @Test
+    void putWithoutAVersionMakesTheKeyPermanentUnlessItKeepsTheExpiry() {
+        TypedKv<Long> typed = db.typed("", Codec.LONG);
+        List<Runnable> puts =
+                List.of(
+                        () -> cas.put(KEY, VALUE),
+                        () -> cas.async().put(KEY, VALUE).join(),
+                        () -> cas.batch(List.of(CasOperation.put(KEY, VALUE))),
+                        () -> typed.put("a", 1L),
+                        () -> typed.async().put("a", 1L).join(),
+                        () -> cas.batch(List.of(typed.putOperation("a", 1L))),
+                        () -> db.runTransaction(tx -> tx.put(KEY, VALUE)),
+                        () -> db.runTransaction(tx -> tx.put(KEY, tx.get(KEY).orElseThrow().value())),
+                        () -> db.runTransaction(tx -> typed.in(tx).put("a", 1L)));
+        List<Runnable> keeping =
+                List.of(
+                        () -> cas.put(KEY, read().version(), VALUE),
+                        () -> cas.update(KEY, _ -> VALUE),
+                        () -> cas.increment(KEY, 1),
+                        () -> cas.put(KEY, VALUE, Expiry.keep()),
+                        () -> cas.batch(List.of(CasOperation.put(KEY, VALUE, Expiry.keep()))),
+                        () -> db.runTransaction(tx -> tx.put(KEY, VALUE, Expiry.keep())));
+        for (Expiry expiry : List.of(Expiry.after(HOUR), Expiry.lease(leases.grantUnmanaged(HOUR)))) {
+            for (Runnable put : puts) {
+                cas.put(KEY, VALUE, expiry);
+                put.run();
+                assertThat(read()).isEqualTo(new VersionedValue(read().version(), VALUE));
+            }
+            cas.put(KEY, VALUE, expiry);
+            keeping.forEach(Runnable::run);
+            assertThat(read().ttl().isPresent() || read().lease().isPresent()).isTrue();
+        }
+    }
+
+    @Test
     void everyWriteCanSetATtlOnlyIfItCreatesTheKey() {
         for (WriteWithExpiry write : writes()) {
             cas.delete(KEY);

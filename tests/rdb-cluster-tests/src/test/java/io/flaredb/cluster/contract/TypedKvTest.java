@@ -252,7 +252,7 @@ class TypedKvTest {
     }
 
     @Test
-    void everyWriteCanSetAnExpiryAndOtherwiseKeepsIt() {
+    void everyWriteCanSetAnExpiry() {
         numbers.put("a", 1L, HOUR);
         numbers.put("b", 0, 1L, HOUR);
         numbers.update("c", _ -> 1L, HOUR);
@@ -261,7 +261,7 @@ class TypedKvTest {
         numbers.async().put("f", 0, 1L, HOUR).join();
         numbers.async().update("g", _ -> 1L, HOUR).join();
         numbers.async().increment("h", 1, HOUR).join();
-        numbers.put("a", 2L);
+        numbers.increment("a", 1);
 
         assertThat(numbers.scan()).hasSize(8).allMatch(entry -> entry.ttl().isPresent());
     }

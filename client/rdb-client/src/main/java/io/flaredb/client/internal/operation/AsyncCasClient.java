@@ -149,7 +149,8 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setContext(region.context())
                         .setRequestId(id)
                         .setKey(toProto(key))
-                        .setValue(toProto(value));
+                        .setValue(toProto(value))
+                        .setKeepExpiry(expiry instanceof Expiry.Keep);
         ExpiryMapper.ifChange(expiry, request::setExpiry);
         return request.build();
     }

@@ -22,7 +22,7 @@ public final class ExpiryMapper {
 
     private ExpiryMapper() {}
 
-    /** Sets the field of a request, unless the key keeps its expiry. An absent field means that. */
+    /** Sets the field of a request, unless the key keeps its expiry. */
     public static void ifChange(Expiry expiry, Consumer<ExpiryChange> field) {
         if (!(expiry instanceof Expiry.Keep)) {
             field.accept(toProto(expiry));
