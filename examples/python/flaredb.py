@@ -7,6 +7,7 @@ Generate the messages first:
 
 import contextlib
 import math
+import os
 import random
 import secrets
 import threading
@@ -98,8 +99,8 @@ class FlareDb:
 
     def _write(self, method, request, response_type):
         """Every attempt has the same request ID, so the cluster applies the write once. A thread has one session."""
-        if not hasattr(self._threads, "session"):
-            self._threads.session = new_session()
+        if getattr(self._threads, "pid", None) != os.getpid():  # After a fork, the session is still the parent's.
+            self._threads.pid, self._threads.session = os.getpid(), new_session()
         session = self._threads.session
         session.sequence += 1
         session.lowest_in_flight = session.sequence

@@ -45,7 +45,8 @@ public sealed interface CasOperation {
 
     /**
      * Returns an operation that sets the value of a key regardless of its version, and removes its
-     * TTL or lease. Combine it with {@link #check} to guard a write with the version of another key.
+     * TTL or lease. Combine it with {@link #check} to guard a write with the version of another
+     * key.
      */
     static CasOperation put(Bytes key, Bytes value) {
         return put(key, value, Expiry.none());

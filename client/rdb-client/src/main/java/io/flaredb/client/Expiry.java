@@ -9,7 +9,8 @@ import java.util.Objects;
  * A write that has a conflict does not change the expiry.
  *
  * <p>A key is never deleted early. It remains visible until its region has deleted it, which is
- * late while the region has no leader. The version of an expired key is never reused.
+ * late while the region has no leader. Downtime counts for a TTL, but not for a lease. The version
+ * of an expired key is never reused.
  */
 public sealed interface Expiry {
     /** Keeps the key's deadline or lease. */
@@ -48,7 +49,10 @@ public sealed interface Expiry {
         return new Keep();
     }
 
-    /** Returns an expiry that removes the key's TTL or lease. This is the default of a put without a version. */
+    /**
+     * Returns an expiry that removes the key's TTL or lease. This is the default of a put without a
+     * version.
+     */
     static Expiry none() {
         return new None();
     }

@@ -7,6 +7,7 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ReadinessRegistry;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.StatusRegistry;
+import io.flaredb.rpc.monitor.TimeBounds;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ChannelCredentials;
@@ -17,6 +18,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
 import io.micrometer.core.instrument.config.MeterFilter;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The clock, metrics registry, credentials and connection limits that a store or PD gets from the
@@ -167,6 +169,16 @@ public record ServerEnvironment(
                 statuses,
                 new ServerCondition(value),
                 scheduler);
+    }
+
+    /**
+     * Returns the time as one wrong clock in the cluster cannot falsify it, or null if it is
+     * unknown. A server that sends no pings trusts its own clock. Never blocks.
+     */
+    public @Nullable TimeBounds verifiedTime() {
+        return condition.equals(ServerCondition.UNMONITORED)
+                ? TimeBounds.exactly(clock.currentTimeMillis())
+                : condition.verifiedTime();
     }
 
     /**

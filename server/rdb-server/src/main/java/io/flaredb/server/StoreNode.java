@@ -111,7 +111,7 @@ public final class StoreNode implements AutoCloseable {
     final HistoryRetention historyRetention;
     final WatchHandler watches;
     final PolicyFile policy;
-    final ClusterVersion clusterVersion = new ClusterVersion();
+    final ClusterVersion clusterVersion = new ClusterVersion(this::raiseFormatFor);
     final ServiceDirectory services;
 
     final StoreJoiner joiner;
@@ -217,6 +217,7 @@ public final class StoreNode implements AutoCloseable {
                         options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
                         writeAdmission,
                         options.environment(),
+                        clusterVersion,
                         leases,
                         transactions,
                         snapshots,
@@ -280,6 +281,12 @@ public final class StoreNode implements AutoCloseable {
         StoreRuntime current = joiner.runtime();
         if (current != null) {
             current.heartbeatTask.setCatchingUp(value);
+        }
+    }
+
+    private void raiseFormatFor(int version) {
+        if (version >= ClusterVersion.FORMAT_18) {
+            engine.raiseFormat(StoreFormat.VERSION);
         }
     }
 

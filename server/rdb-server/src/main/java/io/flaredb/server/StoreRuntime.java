@@ -21,6 +21,7 @@ import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.change.ReplicaFlusher;
 import io.flaredb.server.change.ReplicaReconciler;
 import io.flaredb.server.change.StoreAdminClient;
+import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.consistency.ConsistencyChecker;
 import io.flaredb.server.control.ChangeRejectedException;
@@ -102,6 +103,7 @@ final class StoreRuntime {
                         node.historyRetention,
                         newSessionCache(environment.newMetricGroup()),
                         environment.clock(),
+                        new StoreClocks(environment, node.clusterVersion),
                         node.leases::onRegionChanged,
                         onFatal);
         lifecycle = new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);

@@ -18,6 +18,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.placement.PdClient;
 import java.util.List;
 import java.util.Optional;
@@ -82,7 +83,11 @@ final class SharedPdClient implements PdClient {
     public synchronized RegisterStoreResponse register(RegisterStoreRequest request) {
         long id = request.getStoreId() == 0 ? addresses.size() + 1 : request.getStoreId();
         addresses.put(id, request.getAddress());
-        return RegisterStoreResponse.newBuilder().setClusterId(clusterId).setStoreId(id).build();
+        return RegisterStoreResponse.newBuilder()
+                .setClusterId(clusterId)
+                .setStoreId(id)
+                .setClusterVersion(ClusterVersion.LATEST)
+                .build();
     }
 
     @Override

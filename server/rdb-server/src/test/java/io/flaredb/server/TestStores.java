@@ -111,6 +111,7 @@ public final class TestStores implements AutoCloseable {
      */
     private ServerEnvironment assumingLag(ServerEnvironment base) {
         ServerCondition condition = new ServerCondition(base.condition().clock());
+        condition.verifyTimeWith(base::verifiedTime);
         condition.measureLagWith(() ->
                 runningCount > 1 && JRaftTimerFactory.isDetectingFailure()
                         ? ASSUMED_LAG_MILLIS

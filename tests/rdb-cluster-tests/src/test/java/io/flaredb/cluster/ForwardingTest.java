@@ -1,8 +1,8 @@
 package io.flaredb.cluster;
 
-import io.flaredb.proto.kv.CasOperation;
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import com.google.protobuf.ByteString;
@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasIncrementResponse;
+import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CommandError;
@@ -337,10 +338,49 @@ class ForwardingTest {
             kv().casPut(put.toBuilder().setKeepExpiry(keep).build());
             assertThat(kv().casGet(get).hasTtlMs()).isEqualTo(keep);
             kv().casPut(expiring.build());
-            kv().casBatch(CasBatchRequest.newBuilder().addOperations(operation.setKeepExpiry(keep)).build());
+            kv().casBatch(
+                            CasBatchRequest.newBuilder()
+                                    .addOperations(operation.setKeepExpiry(keep))
+                                    .build());
             assertThat(kv().casGet(get).hasTtlMs()).isEqualTo(keep);
         }
-        failure(() -> kv().casPut(expiring.setKeepExpiry(true).build()), Status.Code.INVALID_ARGUMENT);
+        failure(
+                () -> kv().casPut(expiring.setKeepExpiry(true).build()),
+                Status.Code.INVALID_ARGUMENT);
+    }
+
+    @Test
+    void rejectsAnotherWriteUnderAUsedId() {
+        var increment = increment("z").setRequestId(newId()).build();
+        var batch = batchPut(KEYS, 1).setRequestId(newId()).build();
+        var casBatch = casBatch("b", "q").toBuilder().setRequestId(newId()).build();
+        var first = kv().casIncrement(increment);
+        kv().rawBatchPut(batch);
+        kv().casBatch(casBatch);
+        var ofAnotherCopy = increment.getRequestId().toBuilder().setNonce(1);
+
+        List.<Runnable>of(
+                        () -> kv().casIncrement(increment.toBuilder().setDelta(2).build()),
+                        () ->
+                                kv().casIncrement(
+                                                increment.toBuilder()
+                                                        .setRequestId(ofAnotherCopy)
+                                                        .build()),
+                        () ->
+                                kv().casBatch(
+                                                casBatch("a", "p").toBuilder()
+                                                        .setRequestId(casBatch.getRequestId())
+                                                        .build()))
+                .forEach(write -> failure(write, Status.Code.ABORTED));
+        assertThatExceptionOfType(StatusRuntimeException.class)
+                .isThrownBy(() ->
+                        kv().rawBatchPut(
+                                        batchPut(KEYS, 2)
+                                                .setRequestId(batch.getRequestId())
+                                                .build()));
+
+        assertThat(kv().casIncrement(increment)).isEqualTo(first);
+        assertThat(kv().casCount(CountRequest.getDefaultInstance()).getCount()).isEqualTo(3);
     }
 
     @Test

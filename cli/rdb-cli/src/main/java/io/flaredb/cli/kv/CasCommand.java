@@ -96,7 +96,8 @@ public final class CasCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes key = put.key(options);
-            Expiry expiry = expiryOptions.expiry(expected.isPresent() ? Expiry.keep() : Expiry.none());
+            Expiry expiry =
+                    expiryOptions.expiry(expected.isPresent() ? Expiry.keep() : Expiry.none());
             Bytes value = put.value(options);
             CasResult result =
                     WriteOutcomeResolver.swap(() ->

@@ -5,6 +5,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.WallTime;
 import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.kv.session.DedupResult;
@@ -20,6 +21,7 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
@@ -54,6 +56,7 @@ public final class ApplyBatch implements AutoCloseable {
     private long index; // as in watch positions
 
     private long position;
+    private boolean ttlsMoved;
     private boolean committed;
 
     ApplyBatch(
@@ -92,6 +95,33 @@ public final class ApplyBatch implements AutoCloseable {
         this.index = index + storage.variable(RegionVariable.HISTORY_OFFSET);
         this.position = index * RaftCommand.Batch.MAX_PARTS;
         return this;
+    }
+
+    /**
+     * Advances the region time to a stamp, and deducts any downtime from the TTLs of all keys.
+     *
+     * @return whether it has moved deadlines. The batch must then be committed without another
+     *     entry
+     */
+    boolean advanceTime(RaftCommand.Stamped stamped) {
+        long timeMillis = stamped.timeMillis();
+        WallTime wall = stamped.wallTime();
+        if (wall == null) {
+            storage.set(RegionVariable.WALL_OFFSET, 0);
+        } else if (wall.isKnown() && timeMillis >= storage.variable(RegionVariable.REGION_TIME)) {
+            long downtimeMillis =
+                    wall.downtimeMillis(timeMillis, storage.variable(RegionVariable.WALL_OFFSET));
+            storage.set(RegionVariable.WALL_OFFSET, wall.latestMillis() - timeMillis);
+            if (downtimeMillis > 0) {
+                ApplyState state = storage.applyState();
+                storage.setDeadlineOffsets(
+                        state.deadlineOffsets()
+                                .afterDowntime(state.bounds().range(), downtimeMillis));
+                ttlsMoved = true;
+            }
+        }
+        storage.raise(RegionVariable.REGION_TIME, timeMillis);
+        return ttlsMoved;
     }
 
     /**
@@ -217,6 +247,9 @@ public final class ApplyBatch implements AutoCloseable {
         List<ExpiryUpdate> updates = storage.expiryUpdates();
         if (!updates.isEmpty()) {
             expiryObservers.forEach(each -> each.onExpiryUpdates(updates));
+        }
+        if (ttlsMoved) {
+            expiryObservers.forEach(ExpiryObserver::onKeyDeadlinesMoved);
         }
         Collection<Mutation> extensionChanges = storage.extensions().changes();
         if (!extensionChanges.isEmpty()) {

@@ -30,4 +30,10 @@ public interface ExpiryObserver {
 
     /** Reports the last change to each entry of an extension, which may hold a deadline. */
     default void onExtensionChanges(Collection<Mutation> changes) {}
+
+    /**
+     * Reports that a downtime has moved the deadlines of all keys. Called after {@link
+     * #onExpiryUpdates}.
+     */
+    default void onKeyDeadlinesMoved() {}
 }

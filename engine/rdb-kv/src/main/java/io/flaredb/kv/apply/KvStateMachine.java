@@ -22,8 +22,8 @@ import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.snapshot.Canonicalizer;
 import java.util.ArrayList;
-import java.util.Iterator;
 import java.util.List;
+import java.util.ListIterator;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
@@ -193,7 +193,7 @@ public final class KvStateMachine {
     public List<ApplyResult> apply(List<CommittedEntry> entries, AdminHandler admin) {
         List<ApplyResult> results = new ArrayList<>(entries.size());
         ConflictValueBudget budget = new ConflictValueBudget();
-        Iterator<CommittedEntry> remaining = entries.iterator();
+        ListIterator<CommittedEntry> remaining = entries.listIterator();
         while (remaining.hasNext()) {
             if (storage.applyState(region).mergePhase().isFrozen()) {
                 results.add(applyFrozen(remaining.next(), admin));
@@ -253,7 +253,7 @@ public final class KvStateMachine {
 
     /** Applies entries in one batch. A checksum entry ends it, since it reads committed data. */
     private void applyBatch(
-            Iterator<CommittedEntry> entries,
+            ListIterator<CommittedEntry> entries,
             AdminHandler admin,
             ConflictValueBudget budget,
             List<ApplyResult> results) {
@@ -267,7 +267,12 @@ public final class KvStateMachine {
                 CommittedEntry entry = entries.next();
                 RaftCommand unstamped = entry.command();
                 if (unstamped instanceof RaftCommand.Stamped stamped) {
-                    state.raise(RegionVariable.REGION_TIME, stamped.timeMillis());
+                    if (batch.advanceTime(stamped)) {
+                        // Only the next batch reads the moved deadlines. It finds no more downtime.
+                        batch.commit();
+                        entries.previous();
+                        return;
+                    }
                     unstamped = stamped.command();
                 }
                 if (!unstamped.isValidIn(bounds)) {

@@ -165,6 +165,7 @@ record RangeChangeExecutor(
                     source.variables().get(variable);
             case HISTORY_OFFSET -> Math.max(0, source.historyIndex() - target.appliedIndex());
             case REGION_TIME,
+                    WALL_OFFSET,
                     RESTORE_PHASE,
                     RESTORE_BACKUP,
                     MERGE_PHASE,

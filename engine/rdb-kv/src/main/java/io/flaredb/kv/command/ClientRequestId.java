@@ -11,9 +11,19 @@ package io.flaredb.kv.command;
  *     sequence}. The results of lower sequence numbers are discarded
  * @param owner identifies the authenticated user, or {@link #NO_OWNER}. Equal IDs of two users
  *     denote different writes
+ * @param fingerprint a hash of the write, which distinguishes a retry from another write under the
+ *     same ID, or {@link #NO_FINGERPRINT}
  */
 public record ClientRequestId(
-        long clientId, long sessionStartMillis, long sequence, long lowestInFlight, long owner) {
+        long clientId,
+        long sessionStartMillis,
+        long sequence,
+        long lowestInFlight,
+        long owner,
+        long fingerprint) {
+    /** Matches every fingerprint. The entries and records before format 18 have it. */
+    public static final long NO_FINGERPRINT = 0;
+
     /** The owner of the sessions of unauthenticated callers. */
     public static final long NO_OWNER = 0;
 
@@ -44,6 +54,21 @@ public record ClientRequestId(
                             + " ms; it must be between 0 and "
                             + MAX_SESSION_START_MILLIS);
         }
+    }
+
+    /** Creates an ID without a fingerprint. */
+    public ClientRequestId(
+            long clientId,
+            long sessionStartMillis,
+            long sequence,
+            long lowestInFlight,
+            long owner) {
+        this(clientId, sessionStartMillis, sequence, lowestInFlight, owner, NO_FINGERPRINT);
+    }
+
+    /** Returns whether two fingerprints prove that their writes differ. */
+    public static boolean differ(long fingerprint, long other) {
+        return fingerprint != other && fingerprint != NO_FINGERPRINT && other != NO_FINGERPRINT;
     }
 
     public boolean hasOwner() {

@@ -7,6 +7,7 @@ import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The content of one entry in a region's Raft log. It is immutable, so the leader can apply the
@@ -56,6 +57,19 @@ public sealed interface RaftCommand {
             case ExpireAttached _ -> false;
             case RenewVersions _ -> false;
             case Bookkeeping _ -> false;
+        };
+    }
+
+    /** Returns whether this command can give a CAS key a deadline. */
+    default boolean setsTtl() {
+        return switch (this) {
+            case ClientWrite write ->
+                    write.command().needsStamp()
+                            && !(write.command() instanceof Command.LeaseCommand)
+                            && !(write.command() instanceof Command.Extension);
+            case Wrapper wrapper -> wrapper.command().setsTtl();
+            case Batch(var parts) -> parts.stream().anyMatch(RaftCommand::setsTtl);
+            default -> false;
         };
     }
 
@@ -161,9 +175,12 @@ public sealed interface RaftCommand {
      * in which it read its clock.
      *
      * @param timeMillis between 1 and {@link #MAX_TIME_MILLIS}
+     * @param wallTime moves the deadlines of keys forward by a downtime since the last stamp. With
+     *     null, that downtime never counts
      * @param command any command except another stamped one
      */
-    record Stamped(long timeMillis, RaftCommand command) implements Wrapper {
+    record Stamped(long timeMillis, @Nullable WallTime wallTime, RaftCommand command)
+            implements Wrapper {
         /** About 139 years, which leaves a margin for conversions to nanoseconds. */
         public static final long MAX_TIME_MILLIS = 1L << 42;
 
@@ -173,6 +190,11 @@ public sealed interface RaftCommand {
                         "region time is %d ms; it must be between 1 and %d"
                                 .formatted(timeMillis, MAX_TIME_MILLIS));
             }
+        }
+
+        /** Creates an entry without a wall-clock time. */
+        public Stamped(long timeMillis, RaftCommand command) {
+            this(timeMillis, null, command);
         }
     }
 

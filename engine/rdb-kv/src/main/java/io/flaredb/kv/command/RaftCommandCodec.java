@@ -43,6 +43,9 @@ import java.util.List;
  * split             [u8 90][u64 child ID][u16 key size][key][descriptor]
  * merge             [u8 91][u8 step][u64 source ID][u64 version][u64 conf_version]
  * inherit offsets   [u8 92][see DeadlineOffsets]
+ * checked write     [u8 93][request id][u64 fingerprint][u64 now ms][command]
+ * stamped with time [u8 94][u64 region time ms][u64 earliest ms][u64 latest ms]
+ *                   [u64 maximum downtime ms][any other entry]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  *                   [u64 owner, or 0]
@@ -72,6 +75,8 @@ public final class RaftCommandCodec {
     private static final byte SPLIT = 90;
     private static final byte MERGE = 91;
     private static final byte INHERIT_DEADLINE_OFFSETS = 92;
+    private static final byte CHECKED_WRITE = 93;
+    private static final byte STAMPED_WITH_WALL_TIME = 94;
 
     private RaftCommandCodec() {}
 
@@ -92,16 +97,20 @@ public final class RaftCommandCodec {
     private static EntryWriter put(EntryWriter out, RaftCommand entry) {
         return switch (entry) {
             case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
-            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
-                    CommandCodec.put(putId(out.u8(IDEMPOTENT_WRITE), id).u64(nowMillis), command);
+            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) -> {
+                EntryWriter header =
+                        id.fingerprint() == ClientRequestId.NO_FINGERPRINT
+                                ? putId(out.u8(IDEMPOTENT_WRITE), id)
+                                : putId(out.u8(CHECKED_WRITE), id).u64(id.fingerprint());
+                yield CommandCodec.put(header.u64(nowMillis), command);
+            }
             case RaftCommand.ResolveWrite(var id, long nowMillis) ->
                     putId(out.u8(RESOLVE_WRITE), id).u64(nowMillis);
             case RaftCommand.Batch(var parts) ->
                     out.u8(BATCH).list(parts, (to, part) -> to.sized(part, RaftCommandCodec::put));
             case RaftCommand.InEpoch(long version, RaftCommand command) ->
                     put(out.u8(IN_EPOCH).u64(version), command);
-            case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
-                    put(out.u8(STAMPED).u64(timeMillis), command);
+            case RaftCommand.Stamped stamped -> put(putStamp(out, stamped), stamped.command());
             case RaftCommand.ExpireSessions(long before) -> out.u8(EXPIRE_SESSIONS).u64(before);
             case RaftCommand.ExpireAllSessions(long now) -> out.u8(EXPIRE_ALL_SESSIONS).u64(now);
             case RaftCommand.UpdateRegion(Bytes region) -> out.u8(UPDATE_REGION).raw(region);
@@ -135,6 +144,17 @@ public final class RaftCommandCodec {
         };
     }
 
+    private static EntryWriter putStamp(EntryWriter out, RaftCommand.Stamped stamped) {
+        WallTime wall = stamped.wallTime();
+        return wall == null
+                ? out.u8(STAMPED).u64(stamped.timeMillis())
+                : out.u8(STAMPED_WITH_WALL_TIME)
+                        .u64(stamped.timeMillis())
+                        .u64(wall.earliestMillis())
+                        .u64(wall.latestMillis())
+                        .u64(wall.maxDowntimeMillis());
+    }
+
     private static void putHandle(EntryWriter out, SnapshotHandle handle) {
         out.key(Bytes.utf8(handle.owner()))
                 .u64(handle.id())
@@ -159,6 +179,12 @@ public final class RaftCommandCodec {
         try {
             ByteBuffer in = ByteBuffer.wrap(bytes);
             // Only the outermost command can be stamped.
+            if (skipTag(in, STAMPED_WITH_WALL_TIME)) {
+                return new RaftCommand.Stamped(
+                        in.getLong(),
+                        new WallTime(in.getLong(), in.getLong(), in.getLong()),
+                        decodeUnstamped(in));
+            }
             return skipTag(in, STAMPED)
                     ? new RaftCommand.Stamped(in.getLong(), decodeUnstamped(in))
                     : decodeUnstamped(in);
@@ -201,6 +227,9 @@ public final class RaftCommandCodec {
             case IDEMPOTENT_WRITE ->
                     new RaftCommand.IdempotentWrite(
                             getId(in), in.getLong(), CommandCodec.get(in.get(), in));
+            case CHECKED_WRITE ->
+                    new RaftCommand.IdempotentWrite(
+                            getCheckedId(in), in.getLong(), CommandCodec.get(in.get(), in));
             case RESOLVE_WRITE -> new RaftCommand.ResolveWrite(getId(in), in.getLong());
             case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
             case BATCH -> getBatch(in);
@@ -280,5 +309,20 @@ public final class RaftCommandCodec {
     private static ClientRequestId getId(ByteBuffer in) {
         return new ClientRequestId(
                 in.getLong(), in.getLong(), in.getLong(), in.getLong(), in.getLong());
+    }
+
+    private static ClientRequestId getCheckedId(ByteBuffer in) {
+        var id =
+                new ClientRequestId(
+                        in.getLong(),
+                        in.getLong(),
+                        in.getLong(),
+                        in.getLong(),
+                        in.getLong(),
+                        in.getLong());
+        if (id.fingerprint() == ClientRequestId.NO_FINGERPRINT) {
+            throw new IllegalArgumentException("a checked write has no fingerprint");
+        }
+        return id;
     }
 }

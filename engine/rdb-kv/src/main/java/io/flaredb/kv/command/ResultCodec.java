@@ -35,6 +35,7 @@ import java.util.stream.Stream;
  * 18 aborted        [u8 18]
  * 19 opaque         [u8 19][retained bytes]
  * 20 bad increment  [u8 20][key]
+ * 21 fingerprinted  [u8 21][fingerprint u64][any result above, except fenced]
  * </pre>
  */
 public final class ResultCodec {
@@ -58,6 +59,9 @@ public final class ResultCodec {
     private static final byte ABORTED = 18;
     private static final byte OPAQUE = 19;
     private static final byte INCREMENT_FAILED = 20;
+    private static final byte FINGERPRINTED = 21;
+
+    private static final int FINGERPRINT_HEADER_BYTES = 1 + Long.BYTES;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -71,6 +75,27 @@ public final class ResultCodec {
 
     public static boolean isFenced(byte[] stored) {
         return stored[0] == FENCED;
+    }
+
+    /**
+     * Encodes a result with the {@linkplain ClientRequestId#fingerprint fingerprint} of its write.
+     */
+    public static byte[] encode(CommandResult outcome, long fingerprint) {
+        byte[] result = encode(outcome);
+        return fingerprint == ClientRequestId.NO_FINGERPRINT
+                ? result
+                : ByteBuffer.allocate(FINGERPRINT_HEADER_BYTES + result.length)
+                        .put(FINGERPRINTED)
+                        .putLong(fingerprint)
+                        .put(result)
+                        .array();
+    }
+
+    /** Returns the fingerprint of a record, or {@link ClientRequestId#NO_FINGERPRINT}. */
+    public static long fingerprintOf(byte[] stored) {
+        return stored.length > FINGERPRINT_HEADER_BYTES && stored[0] == FINGERPRINTED
+                ? ByteBuffer.wrap(stored).getLong(1)
+                : ClientRequestId.NO_FINGERPRINT;
     }
 
     public static byte[] encode(CommandResult outcome) {
@@ -132,6 +157,9 @@ public final class ResultCodec {
      */
     public static CommandResult decode(byte[] stored) {
         ByteBuffer in = ByteBuffer.wrap(stored);
+        if (fingerprintOf(stored) != ClientRequestId.NO_FINGERPRINT) {
+            in.position(FINGERPRINT_HEADER_BYTES);
+        }
         try {
             CommandResult result = get(in);
             if (in.hasRemaining()) {

@@ -18,9 +18,9 @@ public sealed interface DedupResult {
     record Fenced() implements DedupResult {}
 
     /**
-     * The write was not executed now, because its deduplication record has expired, is a fence, or
-     * covers another part of a multi-region write. Whether an earlier attempt was executed is not
-     * reported.
+     * The write was not executed now, because its deduplication record has expired, is a fence,
+     * belongs to another write, or covers another part of a multi-region write. Whether an earlier
+     * attempt was executed is not reported.
      *
      * @param retainedFromMillis no session of the request's owner that started at or after this
      *     time has expired

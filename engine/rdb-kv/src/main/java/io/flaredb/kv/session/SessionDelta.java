@@ -63,7 +63,8 @@ public final class SessionDelta {
 
     /**
      * Executes a write unless its request ID is already known. If {@code write} throws, no result
-     * is recorded.
+     * is recorded. Another write under a known ID is reported as expired, so that its client starts
+     * a new session.
      *
      * @param position increases with every session command in the log; orders sessions for eviction
      * @param nowMillis the time recorded in the log entry; it may move in either direction
@@ -82,8 +83,11 @@ public final class SessionDelta {
             KeyRange part = command.partRange();
             CommandResult recorded =
                     part == KeyRange.ALL ? result : new CommandResult.Written(part);
-            table.record(id, position, ResultCodec.encode(recorded), this);
+            table.record(id, position, ResultCodec.encode(recorded, id.fingerprint()), this);
             return new DedupResult.Applied(result);
+        }
+        if (ClientRequestId.differ(id.fingerprint(), table.fingerprintOf(id))) {
+            return table.expired(id);
         }
         table.touch(id, position, this);
         if (known instanceof DedupResult.Duplicate(CommandResult.Written written)) {
@@ -111,7 +115,7 @@ public final class SessionDelta {
                 written = PartialWrites.union(written, new CommandResult.Written(part.partRange()));
             }
         } finally { // a transaction's lock may block a later part
-            table.record(id, position, ResultCodec.encode(written), this);
+            table.record(id, position, ResultCodec.encode(written, table.fingerprintOf(id)), this);
         }
         return new DedupResult.Applied(new CommandResult.Written());
     }
@@ -134,7 +138,9 @@ public final class SessionDelta {
             table.record(
                     id,
                     position,
-                    ResultCodec.encode(new CommandResult.Written(written.parts(), true)),
+                    ResultCodec.encode(
+                            new CommandResult.Written(written.parts(), true),
+                            table.fingerprintOf(id)),
                     this);
         } else {
             table.touch(id, position, this);

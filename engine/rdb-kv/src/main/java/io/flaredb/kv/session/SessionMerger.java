@@ -1,5 +1,6 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
@@ -132,14 +133,17 @@ final class SessionMerger {
         }
         byte[] result = ResultCodec.isFenced(target) ? source : target;
         byte[] other = ResultCodec.isFenced(target) ? target : source;
-        if (!(ResultCodec.decode(result) instanceof CommandResult.Written written)) {
+        long fingerprint = ResultCodec.fingerprintOf(result);
+        if (!(ResultCodec.decode(result) instanceof CommandResult.Written written)
+                || ClientRequestId.differ(fingerprint, ResultCodec.fingerprintOf(other))) {
             return result;
         }
         if (ResultCodec.isFenced(other)) {
-            return ResultCodec.encode(new CommandResult.Written(written.parts(), true));
+            return ResultCodec.encode(
+                    new CommandResult.Written(written.parts(), true), fingerprint);
         }
         return ResultCodec.decode(other) instanceof CommandResult.Written more
-                ? ResultCodec.encode(PartialWrites.union(written, more))
+                ? ResultCodec.encode(PartialWrites.union(written, more), fingerprint)
                 : result;
     }
 }

@@ -211,6 +211,15 @@ final class SessionTable {
                 : new DedupResult.Duplicate(ResultCodec.decode(outcome));
     }
 
+    /** Returns the fingerprint in the record of a write, if there is one. */
+    long fingerprintOf(ClientRequestId id) {
+        SessionState session = session(SessionId.of(id));
+        byte[] outcome = session == null ? null : session.outcome(id.sequence());
+        return outcome == null
+                ? ClientRequestId.NO_FINGERPRINT
+                : ResultCodec.fingerprintOf(outcome);
+    }
+
     /** Returns the session with exactly this ID, without caching it. */
     @Nullable SessionState peek(SessionId id) {
         SessionState session = cached.get(id);

@@ -17,6 +17,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.command.WallTime;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionCache;
@@ -263,6 +264,27 @@ class RangeChangeExecutorTest extends StateMachineFixture {
                 .map(lease -> LeaseRecord.decode(lease.value()).deadline())
                 .containsExactly(deadline);
         assertThat(left.leaseCounts().total()).isOne();
+    }
+
+    @Test
+    void downtimeOfOneRegionSurvivesAMergeAndSparesLeases() {
+        log(left, SPLIT);
+        putWithTtl(left, A, 1_000);
+        putWithTtl(right, X, 50_000);
+        write(right, new Command.GrantLease(-1, 3_000, 1, 1, ""));
+        var tick = new RaftCommand.Tick();
+        log(right, new RaftCommand.Stamped(50_000, new WallTime(900_000, 900_000, 0), tick));
+        var afterRestart = new WallTime(902_000, 902_500, Long.MAX_VALUE);
+        log(right, new RaftCommand.Stamped(50_000, afterRestart, tick));
+        log(right, new RaftCommand.Stamped(50_000, afterRestart, tick));
+
+        merge();
+
+        assertThat(stored(A).expiry()).isEqualTo(new KeyExpiry.Deadline(4_000));
+        assertThat(stored(X).expiry()).isEqualTo(new KeyExpiry.Deadline(2_000));
+        assertThat(engine.scanLeases(KeyRange.ALL, 9, 999).entries())
+                .map(lease -> LeaseRecord.decode(lease.value()).deadline())
+                .containsExactly(new KeyExpiry.Deadline(4_000));
     }
 
     @ParameterizedTest

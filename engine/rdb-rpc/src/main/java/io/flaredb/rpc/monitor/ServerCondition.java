@@ -2,6 +2,8 @@ package io.flaredb.rpc.monitor;
 
 import java.util.Set;
 import java.util.function.IntSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What a server has learned about itself by pinging the other servers. The peer monitor writes it,
@@ -30,6 +32,7 @@ public final class ServerCondition {
     private volatile Diagnosis diagnosis = new Diagnosis("", false, Set.of());
     private volatile Runnable clockComparison = () -> {};
 
+    private volatile Supplier<@Nullable TimeBounds> verifiedTime = () -> null;
     private volatile IntSupplier lag = () -> 0;
 
     public ServerCondition(ClusterClock clock) {
@@ -67,5 +70,15 @@ public final class ServerCondition {
         if (!clock.isAgreed()) {
             clockComparison.run();
         }
+    }
+
+    /** Sets the implementation of {@link #verifiedTime}. */
+    public void verifyTimeWith(Supplier<@Nullable TimeBounds> source) {
+        verifiedTime = source;
+    }
+
+    /** Returns the time by most servers' clocks, or null if too few have reported it recently. */
+    public @Nullable TimeBounds verifiedTime() {
+        return verifiedTime.get();
     }
 }

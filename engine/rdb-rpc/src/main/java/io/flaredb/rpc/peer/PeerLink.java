@@ -30,8 +30,12 @@ final class PeerLink implements AutoCloseable {
     /** Most of them are sent in quick succession, while the peer's ping is overdue. */
     private static final int MAX_ONE_WAY_PINGS = 5;
 
-    /** A response, and the peer's clocks at that time. */
-    record Sample(PingResponse response, ClusterClock.Reading clocks) {}
+    /**
+     * A response, and the peer's clocks at that time.
+     *
+     * @param sentMillis the monotonic time of the ping
+     */
+    record Sample(PingResponse response, ClusterClock.Reading clocks, long sentMillis) {}
 
     private final ManagedChannel channel;
     private final ClusterClock clock;
@@ -138,7 +142,8 @@ final class PeerLink implements AutoCloseable {
                                     response.hasClusterTimeMs()
                                             ? OptionalLong.of(
                                                     response.getClusterTimeMs() - readMillis)
-                                            : OptionalLong.empty()));
+                                            : OptionalLong.empty()),
+                            sentMillis);
         }
 
         @Override

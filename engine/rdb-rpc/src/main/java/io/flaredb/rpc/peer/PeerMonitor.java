@@ -13,6 +13,7 @@ import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
 import io.flaredb.rpc.monitor.ServerStatus.PeerContact;
 import io.flaredb.rpc.monitor.ServerStatus.Reachability;
+import io.flaredb.rpc.monitor.TimeBounds;
 import io.flaredb.rpc.peer.PeerLink.Sample;
 import io.grpc.BindableService;
 import io.grpc.ChannelCredentials;
@@ -36,6 +37,7 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -54,6 +56,9 @@ public final class PeerMonitor implements AutoCloseable {
 
     /** While a peer's ping is this late, every tick starts a round, which finds the cause soon. */
     private static final Duration OVERDUE = INTERVAL.plus(TickExecutor.TICK);
+
+    /** An older response has preceded a pause of this process, or its server has stopped. */
+    private static final long MAX_SAMPLE_AGE_MILLIS = INTERVAL.toMillis() + 1_000;
 
     private static final long COMPARISON_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(3);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
@@ -90,11 +95,11 @@ public final class PeerMonitor implements AutoCloseable {
     private final Map<String, PeerLink> links = new ConcurrentHashMap<>();
 
     private volatile String address;
+    private volatile boolean closed;
 
     // Guarded by this.
     private long lastContactMillis;
     private int skewedRounds;
-    private boolean closed;
 
     /**
      * Creates a monitor. It can {@linkplain ServerCondition#compareClocks compare clocks} before
@@ -128,6 +133,7 @@ public final class PeerMonitor implements AutoCloseable {
         this.pingTimeout = pingTimeout;
         if (isEnabled()) {
             condition.compareClocksWith(this::compareClocks);
+            condition.verifyTimeWith(this::verifiedTime);
         }
     }
 
@@ -338,6 +344,32 @@ public final class PeerMonitor implements AutoCloseable {
             clock.reset();
         }
         clock.setPeersMissing(peersMissing);
+    }
+
+    /**
+     * Implements {@link ServerCondition#verifiedTime}. The lower bounds are the reported times, so
+     * a jump of this server's monotonic clock cannot raise them.
+     */
+    private @Nullable TimeBounds verifiedTime() {
+        long nowMillis = clock.monotonicMillis();
+        Map<String, TimeBounds> byServer = new HashMap<>();
+        int missing = 0;
+        for (PeerLink link : links.values()) {
+            Sample sample = link.sample();
+            if (sample == null || nowMillis - sample.sentMillis() > MAX_SAMPLE_AGE_MILLIS) {
+                missing++;
+            } else {
+                long reported = sample.response().getSystemTimeMs();
+                long ageMillis = Math.max(0, nowMillis - sample.sentMillis());
+                byServer.put(
+                        sample.response().getAddress(),
+                        new TimeBounds(reported, reported + ageMillis));
+            }
+        }
+        byServer.put(address, TimeBounds.exactly(clock.systemMillis()));
+        return byServer.size() > missing && !closed
+                ? TimeBounds.ofMost(List.copyOf(byServer.values()))
+                : null;
     }
 
     /** A minority may share one machine, and therefore one wrong clock. */

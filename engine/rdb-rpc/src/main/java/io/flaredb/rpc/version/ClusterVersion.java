@@ -5,6 +5,7 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntConsumer;
 import java.util.function.IntSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -18,7 +19,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterVersion {
     /** The highest version that this release supports. */
-    public static final int LATEST = 15;
+    public static final int LATEST = 16;
+
+    /** The gate of format 18: fingerprints in request IDs, and wall-clock times in stamps. */
+    public static final int FORMAT_18 = 16;
 
     /**
      * The lowest version at which this release serves, beside the nodes of an earlier release. In a
@@ -37,6 +41,16 @@ public final class ClusterVersion {
                     .build();
 
     private final AtomicInteger version = new AtomicInteger();
+    private final IntConsumer beforeRaise;
+
+    /**
+     * Creates a version of 0.
+     *
+     * @param beforeRaise prepares the store for a higher version, before any gate opens. May block
+     */
+    public ClusterVersion(IntConsumer beforeRaise) {
+        this.beforeRaise = beforeRaise;
+    }
 
     /**
      * Returns why a node cannot join a cluster, as the rest of a sentence about the node, or null
@@ -62,8 +76,16 @@ public final class ClusterVersion {
         return version.get();
     }
 
-    /** Raises the version. A lower value has no effect. */
+    /** Returns whether a gate is open. */
+    public boolean allows(int gate) {
+        return get() >= gate;
+    }
+
+    /** Raises the version. A lower value has no effect. May block. */
     public void raiseTo(int reported) {
-        version.accumulateAndGet(reported, Math::max);
+        if (reported > get()) {
+            beforeRaise.accept(reported);
+            version.accumulateAndGet(reported, Math::max);
+        }
     }
 }

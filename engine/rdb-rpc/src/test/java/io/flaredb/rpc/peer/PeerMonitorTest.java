@@ -12,6 +12,7 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
+import io.flaredb.rpc.monitor.TimeBounds;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.Status.Code;
 import io.grpc.StatusException;
@@ -169,6 +170,38 @@ class PeerMonitorTest {
 
         a.systemMillis = NOW;
         runUntil(() -> !a.diagnosis().isImpaired());
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, -1})
+    void verifiedTimeContainsTheTrueTimeDespiteOneWrongClock(int days) {
+        long wrong = NOW + days * DAY;
+        a.systemMillis = wrong;
+        agree();
+        runRounds(1, servers);
+        assertThat(servers)
+                .allMatch(
+                        server -> TimeBounds.exactly(NOW).equals(server.condition.verifiedTime()));
+
+        c.stop();
+        runRounds(1, List.of(a));
+        assertThat(a.condition.verifiedTime())
+                .isEqualTo(new TimeBounds(Math.min(NOW, wrong), Math.max(NOW, wrong)));
+
+        b.stop();
+        runRounds(1, List.of(a));
+        assertThat(a.condition.verifiedTime()).isNull();
+        assertThat(b.condition.verifiedTime()).isNull();
+    }
+
+    @Test
+    void timeIsUnverifiedAfterAPauseUntilTheNextPings() {
+        agree();
+        nanos = Duration.ofMinutes(1).toNanos();
+        assertThat(a.condition.verifiedTime()).isNull();
+
+        runRounds(1, List.of(a));
+        assertThat(a.condition.verifiedTime()).isEqualTo(TimeBounds.exactly(NOW));
     }
 
     @Test

@@ -31,14 +31,13 @@ public final class DeadlineConverter {
     }
 
     /** Saturates. Only a deadline that has passed can fall below 0. */
-    private long shift(Bytes key, long millis) {
-        return Math.max(
-                0, millis + Math.min(sign * offsets.millisAt(key), Long.MAX_VALUE - millis));
+    private long shift(long offsetMillis, long millis) {
+        return Math.max(0, millis + Math.min(sign * offsetMillis, Long.MAX_VALUE - millis));
     }
 
     public KeyExpiry expiry(Bytes key, KeyExpiry expiry) {
         return !offsets.isEmpty() && expiry instanceof KeyExpiry.Deadline(long millis)
-                ? new KeyExpiry.Deadline(shift(key, millis))
+                ? new KeyExpiry.Deadline(shift(offsets.at(key).keyMillis(), millis))
                 : expiry;
     }
 
@@ -97,6 +96,10 @@ public final class DeadlineConverter {
         long millis = copy.getLong(LEASE_DEADLINE_POSITION);
         return millis < 0
                 ? lease
-                : Bytes.wrap(copy.putLong(LEASE_DEADLINE_POSITION, shift(leaseId, millis)).array());
+                : Bytes.wrap(
+                        copy.putLong(
+                                        LEASE_DEADLINE_POSITION,
+                                        shift(offsets.at(leaseId).leaseMillis(), millis))
+                                .array());
     }
 }

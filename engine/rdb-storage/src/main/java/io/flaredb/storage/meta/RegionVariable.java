@@ -12,6 +12,11 @@ public enum RegionVariable {
      * clocks.
      */
     REGION_TIME(StateKey.Kind.REGION_TIME),
+    /**
+     * The latest possible wall-clock time of that entry minus its timestamp, or 0 if it is unknown.
+     * It is signed.
+     */
+    WALL_OFFSET(StateKey.Kind.WALL_OFFSET),
     /** The sequence number of the last lease that the region granted. */
     LEASE_SEQUENCE(StateKey.Kind.LEASE_SEQUENCE),
     /** 1 if the replicas retain the region's changes for watchers. */

@@ -42,6 +42,7 @@ import java.nio.ByteBuffer;
  * 28 history offset    [u64 BE]; absent: 0
  * 29 deadline offsets  see DeadlineOffsets; absent: none
  * 30 unchecked copy    [u64 BE]; absent: 0
+ * 31 wall offset       [i64 BE], in milliseconds; absent: unknown
  * </pre>
  *
  * <p>The apply state of a replicated region (kinds 4, 5 and 11 and above) is written without the
@@ -84,7 +85,8 @@ public record StateKey(RegionId region, Kind kind) {
         MERGE_SOURCE_CONF_VERSION(27),
         HISTORY_OFFSET(28),
         DEADLINE_OFFSETS(29),
-        UNCHECKED_COPY(30);
+        UNCHECKED_COPY(30),
+        WALL_OFFSET(31);
 
         private final int code;
 

@@ -70,9 +70,12 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys, long siz
             hasher.add(state.bounds().encode());
             state.deadlineOffsets()
                     .byStartKey()
-                    .forEach((start, millis) -> {
+                    .forEach((start, offset) -> {
                         hasher.add(start.unsafeArray());
-                        hasher.add(StateValue.ofU64(millis));
+                        hasher.add(StateValue.ofU64(offset.leaseMillis()));
+                        if (!offset.isUniform()) {
+                            hasher.add(StateValue.ofU64(offset.keyMillis()));
+                        }
                     });
             hasher.add(StateValue.ofU64(state.versionFloor()));
             hasher.add(StateValue.ofU64(state.highestVersion()));

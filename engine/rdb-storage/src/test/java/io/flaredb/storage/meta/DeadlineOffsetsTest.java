@@ -54,8 +54,9 @@ class DeadlineOffsetsTest {
     }
 
     private static DeadlineOffsets offsets(Map<String, Long> byStartKey) {
-        NavigableMap<Bytes, Long> sorted = new TreeMap<>();
-        byStartKey.forEach((start, millis) -> sorted.put(Bytes.utf8(start), millis));
+        NavigableMap<Bytes, DeadlineOffsets.Offset> sorted = new TreeMap<>();
+        byStartKey.forEach((start, millis) ->
+                sorted.put(Bytes.utf8(start), new DeadlineOffsets.Offset(millis, millis)));
         return new DeadlineOffsets(sorted);
     }
 

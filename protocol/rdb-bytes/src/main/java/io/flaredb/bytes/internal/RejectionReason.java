@@ -38,6 +38,7 @@ public enum RejectionReason {
     REPLICA_INSTALL(500, "the replica is installing a snapshot of the region"),
     REPLICAS_DIFFER(200, "the region's replicas differ"),
     RESTORE(100, "a backup is being restored"),
+    EXPIRY_BACKLOG(20, "the region is deleting the keys that expired while it was down"),
     NOT_WRITABLE(200, "the store cannot write to its disk"),
     SHUTTING_DOWN(20, "the store is shutting down");
 

@@ -68,6 +68,10 @@ public final class WriteAdmission {
         if (region.isRestoring() && !isAllowedDuringRestore(command)) {
             region.checkNotRestoring();
         }
+        if (command instanceof RaftCommand.ClientWrite write
+                && !(write.command() instanceof Command.NonCas)) {
+            region.checkExpiryCaughtUp();
+        }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         checkDiskSpace(region, command, sizeBytes);
         // Other requests wait for the locks that a Finish releases.

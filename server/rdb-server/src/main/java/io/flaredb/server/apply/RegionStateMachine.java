@@ -12,6 +12,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
@@ -93,6 +94,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             ChecksumResults results,
             ChecksumWorker worker,
             RegionClock clock,
+            DowntimeTracker downtime,
             SnapshotPins pins,
             InstallGate installGate,
             LongFunction<CompletableFuture<Boolean>> exportCheck,
@@ -132,6 +134,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
         List<ApplyResult> applied = replica.kv.apply(decoded, admin);
+        for (int i = 0; i < entries.size(); i++) {
+            if (decoded.get(i).command() instanceof RaftCommand.Stamped stamped) {
+                replica.downtime.onApplied(entries.get(i).term(), stamped);
+            }
+        }
         replica.onApplied.run();
         return applied;
     }

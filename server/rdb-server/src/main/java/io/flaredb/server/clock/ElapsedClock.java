@@ -28,6 +28,9 @@ public final class ElapsedClock {
     @GuardedBy("this")
     private long elapsedNanos;
 
+    @GuardedBy("this")
+    private long ignoredNanos;
+
     /** Creates a clock at 0. */
     public ElapsedClock(TimeSource source) {
         this.source = source;
@@ -41,8 +44,18 @@ public final class ElapsedClock {
         long sample = source.nanoTime();
         long gap = sample - lastSampleNanos;
         lastSampleNanos = sample;
-        elapsedNanos += gap > MAX_GAP_NANOS ? SAMPLE_INTERVAL.toNanos() : Math.max(0, gap);
+        if (gap > MAX_GAP_NANOS) {
+            ignoredNanos += gap - SAMPLE_INTERVAL.toNanos();
+            gap = SAMPLE_INTERVAL.toNanos();
+        }
+        elapsedNanos += Math.max(0, gap);
         return elapsedNanos;
+    }
+
+    /** Returns the total length of the gaps that this clock has ignored until now. */
+    synchronized long ignoredMillis() {
+        sample();
+        return TimeUnit.NANOSECONDS.toMillis(ignoredNanos);
     }
 
     /**

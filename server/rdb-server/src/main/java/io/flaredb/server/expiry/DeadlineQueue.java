@@ -146,7 +146,8 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
     }
 
     /** Discards all deadlines, so that the queue needs a scan. */
-    synchronized void invalidate() {
+    @Override
+    public synchronized void invalidate() {
         byKey.clear();
         byDeadline.clear();
         usedBytes = 0;

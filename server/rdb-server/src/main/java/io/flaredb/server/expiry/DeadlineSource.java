@@ -26,6 +26,9 @@ public interface DeadlineSource {
 
         /** Reports that all entries in a range were deleted. */
         void removeRange(KeyRange range);
+
+        /** Reports that any deadline may have changed. */
+        void invalidate();
     }
 
     /** Returns the value of the metrics' label {@code kind}. */

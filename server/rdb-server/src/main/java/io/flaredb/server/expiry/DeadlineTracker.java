@@ -80,6 +80,11 @@ final class DeadlineTracker implements AutoCloseable {
         return queue;
     }
 
+    /** Returns whether no stored deadline is before a time. */
+    boolean hasNoneBefore(long millis) {
+        return !scanning && inFlight.get() == 0 && queue.nearestMillis() >= millis;
+    }
+
     /** Starts to refill the queue if the deadlines that it omits are near. */
     void scanIfNeeded(long nowMillis, Executor scanner, Consumer<Throwable> onFailure) {
         if (!scanning

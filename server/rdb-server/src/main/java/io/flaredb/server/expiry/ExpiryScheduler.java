@@ -8,6 +8,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.PeerRegistry;
@@ -201,12 +202,36 @@ public final class ExpiryScheduler implements AutoCloseable {
                 queued[i] += tracker.queue().size();
                 lagMillis[i] = Math.max(lagMillis[i], tracker.queue().lagMillis(now));
             }
-            tickIfDue(entry.getKey(), entry.getValue(), now, expiryNeedsTick);
+            if (isCatchingUp(entry.getKey(), entry.getValue(), now)) {
+                waitMillis = MIN_WAIT_MILLIS;
+                activeRounds.set(ACTIVE_ROUNDS);
+            }
+            boolean downtimeNeedsTick =
+                    entry.getKey().downtime().canSettle(entry.getValue().tenure.term());
+            tickIfDue(entry.getKey(), entry.getValue(), now, expiryNeedsTick || downtimeNeedsTick);
         }
         for (int i = 0; i < sources.size(); i++) {
             metrics.get(i).publish(queued[i], lagMillis[i]);
         }
         return Math.max(MIN_WAIT_MILLIS, waitMillis);
+    }
+
+    /** Opens a region after a downtime, as soon as its overdue keys are deleted. */
+    private boolean isCatchingUp(RegionPeer region, LedRegion state, long nowMillis) {
+        DowntimeTracker downtime = region.downtime();
+        long term = state.tenure.term();
+        if (!downtime.isCatchingUp(term)) {
+            return false;
+        }
+        long dueBefore = downtime.isSettled(term) ? nowMillis : DeadlineSource.NEVER;
+        for (int i = 0; i < sources.size(); i++) {
+            if (sources.get(i) instanceof KeyDeadlineSource
+                    && !state.trackers.get(i).hasNoneBefore(dueBefore)) {
+                return true;
+            }
+        }
+        downtime.onCaughtUp(term);
+        return false;
     }
 
     private void followLeadership() {

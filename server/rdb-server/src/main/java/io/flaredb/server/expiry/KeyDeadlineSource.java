@@ -38,6 +38,11 @@ public record KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits)
                     public void onExpiryUpdates(List<ExpiryUpdate> updates) {
                         updates.forEach(update -> report(update, listener));
                     }
+
+                    @Override
+                    public void onKeyDeadlinesMoved() {
+                        listener.invalidate();
+                    }
                 };
         region.stateMachine().addExpiryObserver(observer);
         return () -> region.stateMachine().removeExpiryObserver(observer);

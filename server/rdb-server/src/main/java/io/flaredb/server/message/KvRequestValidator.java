@@ -144,7 +144,10 @@ public final class KvRequestValidator {
             long expected = operation.getExpectedVersion();
             ExpiryChange expiry =
                     operation.hasPut() || operation.getKeepExpiry()
-                            ? expiryOfPut(operation.hasExpiry(), operation.getExpiry(), operation.getKeepExpiry())
+                            ? expiryOfPut(
+                                    operation.hasExpiry(),
+                                    operation.getExpiry(),
+                                    operation.getKeepExpiry())
                             : expiry(operation.hasExpiry(), operation.getExpiry());
             if (operation.hasExpiry()
                     && (operation.hasDelete() || operation.hasRemove() || operation.hasCheck())) {
@@ -188,12 +191,15 @@ public final class KvRequestValidator {
     public static ExpiryChange expiryOfPut(
             boolean present, io.flaredb.proto.kv.ExpiryChange expiry, boolean keep) {
         if (present && keep) {
-            throw new IllegalArgumentException("the write has expiry and keep_expiry; set only one");
+            throw new IllegalArgumentException(
+                    "the write has expiry and keep_expiry; set only one");
         }
         return present || keep ? expiry(present, expiry) : ExpiryChange.CLEAR;
     }
 
-    /** Converts the optional expiry field of another write. An absent field keeps the key's expiry. */
+    /**
+     * Converts the optional expiry field of another write. An absent field keeps the key's expiry.
+     */
     public static ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
         if (!present) {
             return ExpiryChange.KEEP;
@@ -262,7 +268,12 @@ public final class KvRequestValidator {
             }
         }
         return new ClientRequestId(
-                id.getClientId(), start, id.getSequence(), id.getLowestInFlight(), owner);
+                id.getClientId(),
+                start,
+                id.getSequence(),
+                id.getLowestInFlight(),
+                owner,
+                id.getFingerprint());
     }
 
     public static void rejectIfPresent(@Nullable String problem) {

@@ -88,8 +88,8 @@ public final class Format16Migration {
 
     private static RaftCommand mark(RaftCommand entry) {
         return switch (entry) {
-            case RaftCommand.Stamped(long timeMillis, RaftCommand inner) ->
-                    new RaftCommand.Stamped(timeMillis, mark(inner));
+            case RaftCommand.Stamped(long timeMillis, var wallTime, RaftCommand inner) ->
+                    new RaftCommand.Stamped(timeMillis, wallTime, mark(inner));
             case RaftCommand.InEpoch(long version, RaftCommand inner) ->
                     new RaftCommand.InEpoch(version, mark(inner));
             case RaftCommand.Batch(var parts) ->

@@ -21,6 +21,7 @@ import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.InstallGate;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.history.HistoryRetention;
@@ -55,7 +56,7 @@ public final class PeerRegistry {
     private static final Logger log = LoggerFactory.getLogger(PeerRegistry.class);
 
     private final ControlLoop loop;
-    private final ElapsedClock elapsed;
+    private final StoreClocks clocks;
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
@@ -102,11 +103,12 @@ public final class PeerRegistry {
             HistoryRetention historyRetention,
             SessionCache sessionCache,
             TimeSource clock,
+            StoreClocks clocks,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
         this.loop = loop;
         this.reportChanges = new CoalescingTrigger(loop, this::deliverChanges);
-        this.elapsed = new ElapsedClock(clock);
+        this.clocks = clocks;
         this.installGate = new InstallGate(clock::nanoTime);
         this.engine = engine;
         this.storeId = storeId;
@@ -177,7 +179,7 @@ public final class PeerRegistry {
                 descriptor,
                 self,
                 proposalLimiter,
-                elapsed,
+                clocks,
                 historyRetention,
                 sessionCache,
                 this::onChanged);
@@ -189,7 +191,7 @@ public final class PeerRegistry {
 
     /** Returns the clock on which the region time of all replicas is based. */
     public ElapsedClock elapsedClock() {
-        return elapsed;
+        return clocks.elapsed();
     }
 
     public ChecksumWorker checksumWorker() {
@@ -383,6 +385,7 @@ public final class PeerRegistry {
                                 peer.checksums(),
                                 checksumWorker,
                                 peer.clock(),
+                                peer.downtime(),
                                 peer.pins(),
                                 installGate,
                                 receiverStoreId -> exportCheck.apply(peer, receiverStoreId),

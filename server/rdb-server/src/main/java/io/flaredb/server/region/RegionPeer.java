@@ -21,14 +21,16 @@ import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.apply.SnapshotPins;
-import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.RegionClock;
+import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.traffic.RequestCounts;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
+import io.flaredb.storage.meta.RegionVariable;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
@@ -48,6 +50,7 @@ public final class RegionPeer {
     private final KvStateMachine stateMachine;
     private final ChecksumResults checksums = new ChecksumResults();
     private final RegionClock clock;
+    private final DowntimeTracker downtime;
     private final SnapshotPins pins;
     private final ReplicaMetadata metadata;
     private final RegionProposer proposer;
@@ -74,7 +77,7 @@ public final class RegionPeer {
             Region descriptor,
             Peer self,
             ProposalLimiter limiter,
-            ElapsedClock elapsed,
+            StoreClocks clocks,
             HistoryRetention historyRetention,
             SessionCache sessionCache,
             Consumer<RegionPeer> onChange) {
@@ -87,7 +90,12 @@ public final class RegionPeer {
         this.stateMachine =
                 new KvStateMachine(
                         engine.replicas(), id, metadata.view().bounds(), history, sessionCache);
-        this.clock = new RegionClock(elapsed);
+        this.clock = new RegionClock(clocks.elapsed());
+        this.downtime =
+                new DowntimeTracker(
+                        clocks,
+                        clock,
+                        () -> engine.applyState(id).variables().get(RegionVariable.WALL_OFFSET));
         this.pins = new SnapshotPins(engine, id, clock);
         this.proposer = new RegionProposer(this, limiter);
         this.largeWrites = new LargeWriteWaitList(scheduler);
@@ -193,6 +201,22 @@ public final class RegionPeer {
     /** Returns this replica's estimate of the region time. */
     public RegionClock clock() {
         return clock;
+    }
+
+    public DowntimeTracker downtime() {
+        return downtime;
+    }
+
+    /**
+     * Rejects an access to CAS keys while this leader deletes those that expired in a downtime.
+     *
+     * @throws RegionException ServerIsBusy
+     */
+    public void checkExpiryCaughtUp() {
+        GroupState state = state();
+        if (state.role() == GroupState.Role.LEADER && downtime.isCatchingUp(state.term())) {
+            throw RegionErrors.serverIsBusy(RejectionReason.EXPIRY_BACKLOG);
+        }
     }
 
     /** Returns the changes that this replica has applied recently, if the region is watched. */

@@ -118,9 +118,11 @@ public final class RegionProposer {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(region, current.leader()));
         }
         RaftCommand logged =
-                entry.needsStamp()
-                        ? new RaftCommand.Stamped(region.clock().stamp(state.term()), entry)
-                        : entry;
+                entry.needsStamp() ? region.downtime().stamp(state.term(), entry) : entry;
+        if (logged == null) {
+            return CompletableFuture.failedFuture(
+                    RegionErrors.serverIsBusy(RejectionReason.EXPIRY_BACKLOG));
+        }
         return region.group().proposeInTerm(state.term(), RaftCommandCodec.encode(logged), logged);
     }
 

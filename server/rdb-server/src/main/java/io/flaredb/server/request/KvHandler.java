@@ -7,6 +7,7 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
@@ -15,6 +16,7 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
@@ -91,6 +93,7 @@ public final class KvHandler {
             Consistency readConsistency,
             WriteAdmission writeAdmission,
             ServerEnvironment environment,
+            ClusterVersion clusterVersion,
             LeaseMonitor leases,
             TransactionCoordinator transactions,
             SnapshotCoordinator snapshots,
@@ -115,7 +118,8 @@ public final class KvHandler {
                         transactions.lockWaits(),
                         readConsistency,
                         new SessionOwners(),
-                        environment.clock());
+                        environment.clock(),
+                        clusterVersion);
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
         new RestoreOperations(
@@ -179,8 +183,18 @@ public final class KvHandler {
             inFlight.fail(e);
             return;
         }
+        boolean needsFingerprint = operation.needsFingerprint();
+        if (needsFingerprint) {
+            operation =
+                    operation.withId(
+                            WriteFingerprint.addTo(operation.id(), method, (Message) request));
+        }
         if (target.getRegionId() == 0) {
-            forward(method, request, operation, inFlight);
+            Q forwarded =
+                    needsFingerprint
+                            ? MessageFields.withRequestId(request, operation.id())
+                            : request;
+            forward(method, forwarded, operation, inFlight);
         } else {
             executeInRegion(target, operation, inFlight);
         }

@@ -28,6 +28,18 @@ sealed interface KvOperation<R> {
 
     KeyScope scope();
 
+    /** Returns whether this is a write with a request ID that has no fingerprint yet. */
+    default boolean needsFingerprint() {
+        return !id().equals(RequestId.getDefaultInstance())
+                && id().getFingerprint() == 0
+                && !(this instanceof Resolve);
+    }
+
+    /** Returns the request ID, which is empty if the request has none. */
+    default RequestId id() {
+        return RequestId.getDefaultInstance();
+    }
+
     /** Returns a write with another request ID. */
     default KvOperation<R> withId(RequestId id) {
         return switch (this) {

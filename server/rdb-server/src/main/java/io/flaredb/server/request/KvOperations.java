@@ -254,7 +254,8 @@ final class KvOperations {
                 new Command.CasPut(
                         key,
                         KvRequestValidator.value(request.getValue()),
-                        KvRequestValidator.expiryOfPut(request.hasExpiry(), request.getExpiry(), request.getKeepExpiry())),
+                        KvRequestValidator.expiryOfPut(
+                                request.hasExpiry(), request.getExpiry(), request.getKeepExpiry())),
                 request.getRequestId(),
                 ResponseMapper::casPut);
     }

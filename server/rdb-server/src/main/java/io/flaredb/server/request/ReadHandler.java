@@ -371,6 +371,9 @@ record ReadHandler(
                     epochVersion); // a scan resumes at the end of the client's route
         }
         read.scope().checkWithin(region);
+        if (!allowsAnyReplica(target) && read.footprint() != Footprint.NONE) {
+            region.checkExpiryCaughtUp();
+        }
         return new CheckedRead<>(
                 read,
                 onResponse,

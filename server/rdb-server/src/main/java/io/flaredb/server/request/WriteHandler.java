@@ -14,6 +14,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
@@ -45,7 +46,8 @@ record WriteHandler(
         LockWaitQueue lockWaits,
         Consistency readConsistency,
         SessionOwners owners,
-        TimeSource clock) {
+        TimeSource clock,
+        ClusterVersion clusterVersion) {
     /** An empty request ID means the same as an absent one. The embedded store sends it. */
     private static final RequestId NO_ID = RequestId.getDefaultInstance();
 
@@ -292,8 +294,12 @@ record WriteHandler(
 
     private ClientRequestId requestId(RegionPeer region, RequestId id, InFlightRequest<?> request) {
         long owner = owners.of(request.context().caller());
+        RequestId logged =
+                clusterVersion.allows(ClusterVersion.FORMAT_18)
+                        ? id
+                        : id.toBuilder().clearFingerprint().build();
         return KvRequestValidator.requestId(
-                id, owner, clock, () -> region.stateMachine().sessions().retainedFromMillis());
+                logged, owner, clock, () -> region.stateMachine().sessions().retainedFromMillis());
     }
 
     private static DedupResult dedupResult(ApplyResult applied) {

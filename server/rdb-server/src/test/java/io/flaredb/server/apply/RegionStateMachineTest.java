@@ -16,10 +16,13 @@ import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
-import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.RegionClock;
+import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
@@ -52,8 +55,11 @@ class RegionStateMachineTest {
     private static final Bytes VALUE = Bytes.wrap(new byte[256 * 1024]);
 
     private final ChecksumResults checks = new ChecksumResults();
-    private final RegionClock clock =
-            new RegionClock(new ElapsedClock(new TimeSource(() -> 0, () -> 0)));
+    private final StoreClocks clocks =
+            new StoreClocks(
+                    ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, () -> 0)),
+                    new ClusterVersion(_ -> {}));
+    private final RegionClock clock = new RegionClock(clocks.elapsed());
 
     private final AtomicLong gateNanos = new AtomicLong();
     private final InstallGate gate = new InstallGate(gateNanos::get);
@@ -106,6 +112,7 @@ class RegionStateMachineTest {
                         checks,
                         new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),
                         clock,
+                        new DowntimeTracker(clocks, clock, () -> 0),
                         new SnapshotPins(engine, REGION, clock),
                         gate,
                         _ -> CompletableFuture.completedFuture(true),

@@ -9,6 +9,8 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.ClusterClock;
+import io.flaredb.rpc.monitor.TimeBounds;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
@@ -28,10 +30,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.awaitility.Awaitility;
+import org.jspecify.annotations.Nullable;
 
 /** Stores that replicate one region, and whose clocks move only when the test moves them. */
 final class ExpiryFixture implements AutoCloseable {
     static final Bytes VALUE = Bytes.utf8("v");
+
+    private static final long START_MILLIS = 1_800_000_000_000L;
+
+    /** The distance between the monotonic clocks of two stores. */
+    private static final long ORIGIN_MILLIS = 1L << 30;
 
     private record Clocks(AtomicLong wallOffsetMillis, AtomicLong nanos) {}
 
@@ -39,6 +47,7 @@ final class ExpiryFixture implements AutoCloseable {
     private final TestStores stores;
     private final long[] ids;
     private final Map<Long, Clocks> clocks = new HashMap<>();
+    private volatile @Nullable TimeBounds majorityTime = TimeBounds.exactly(START_MILLIS);
 
     ExpiryFixture(Path dir, long... ids) {
         this.stores = new TestStores(dir, ids);
@@ -51,13 +60,20 @@ final class ExpiryFixture implements AutoCloseable {
     }
 
     void start(long id) {
-        Clocks own = new Clocks(new AtomicLong(), new AtomicLong(id << 50));
-        clocks.put(id, own);
+        Clocks own =
+                clocks.computeIfAbsent(
+                        id,
+                        _ ->
+                                new Clocks(
+                                        new AtomicLong(START_MILLIS - id * ORIGIN_MILLIS),
+                                        new AtomicLong(id * ORIGIN_MILLIS * 1_000_000)));
         TimeSource clock =
                 new TimeSource(
-                        () -> System.currentTimeMillis() + own.wallOffsetMillis().get(),
+                        () -> own.nanos().get() / 1_000_000 + own.wallOffsetMillis().get(),
                         own.nanos()::get);
-        ServerEnvironment environment = ServerEnvironment.DEFAULT.withClock(clock);
+        ServerEnvironment environment =
+                ServerEnvironment.DEFAULT.withPeerMonitoring(new ClusterClock()).withClock(clock);
+        environment.condition().verifyTimeWith(() -> majorityTime);
         stores.start(id, id == 1 ? environment.withMeterRegistry(meters) : environment);
     }
 
@@ -97,7 +113,15 @@ final class ExpiryFixture implements AutoCloseable {
 
     /** Lets time pass on all stores. */
     void advance(long millis) {
-        advanceOn(millis, ids);
+        moveMajorityTime(millis, () -> advanceOn(millis, ids));
+    }
+
+    /** While the clocks move one after the other, the time is only known to be in an interval. */
+    private void moveMajorityTime(long millis, Runnable moveClocks) {
+        long before = Objects.requireNonNull(majorityTime).earliestMillis();
+        majorityTime = new TimeBounds(before + Math.min(0, millis), before + Math.max(0, millis));
+        moveClocks.run();
+        majorityTime = TimeBounds.exactly(before + millis);
     }
 
     /** Lets time pass on some stores, in steps that are not mistaken for jumps. */
@@ -110,13 +134,21 @@ final class ExpiryFixture implements AutoCloseable {
         }
     }
 
-    /** Makes both clocks of every store jump. */
-    void jump(Duration by) {
-        for (long id : ids) {
-            clocksOf(id).wallOffsetMillis().addAndGet(by.toMillis());
-            clocksOf(id).nanos().addAndGet(by.toNanos());
-            var _ = peer(id).clock().nowMillis();
-        }
+    /** Sets the wall clock of every store, also of a stopped one. */
+    void moveWallClocks(Duration by) {
+        moveMajorityTime(
+                by.toMillis(),
+                () ->
+                        clocks.values()
+                                .forEach(own -> own.wallOffsetMillis().addAndGet(by.toMillis())));
+    }
+
+    /** Makes both clocks of every store jump, as after a pause of all processes. */
+    void pause(Duration time) {
+        long after = Objects.requireNonNull(majorityTime).earliestMillis() + time.toMillis();
+        majorityTime = null; // A paused process takes no stamp with an earlier time.
+        clocks.values().forEach(own -> own.nanos().addAndGet(time.toNanos()));
+        majorityTime = TimeBounds.exactly(after);
     }
 
     private Clocks clocksOf(long id) {

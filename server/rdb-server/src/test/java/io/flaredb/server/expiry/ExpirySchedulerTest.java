@@ -7,10 +7,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.server.region.DirectTransfers;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -45,6 +48,45 @@ class ExpirySchedulerTest {
         store.assertNotDue(KEY);
         store.advance(1);
         store.awaitExpired(KEY);
+    }
+
+    @Test
+    void downtimeCountsForATtlButNotForALease() {
+        Bytes overdue = Bytes.utf8("overdue");
+        store.put(overdue, 8_000);
+        store.put(KEY, 60_000);
+        store.write(new Command.GrantLease(1, 10_000, 1, 1, "")).join();
+        long leaseDeadline = leaseDeadline();
+        store.stop(1);
+        store.moveWallClocks(Duration.ofSeconds(20));
+        store.start(1);
+
+        RegionPeer leader = store.leader();
+        await(() -> !leader.downtime().isCatchingUp(leader.term()));
+
+        assertThat(store.node(1).engine().getVersioned(overdue)).isNull();
+        assertThat(leaseDeadline()).isEqualTo(leaseDeadline);
+        store.advance(40_000);
+        store.assertNotDue(KEY);
+        store.advance(10);
+        store.awaitExpired(KEY);
+    }
+
+    private long leaseDeadline() {
+        var lease = store.node(1).engine().scanLeases(KeyRange.ALL, 1, 999).entries().getFirst();
+        return LeaseRecord.decode(lease.value()).deadline().regionTimeMillis();
+    }
+
+    @Test
+    void pauseCountsOnlyForTheTtlsThatPrecedeIt() {
+        Bytes later = Bytes.utf8("later");
+        store.put(KEY, 8_000);
+        store.pause(Duration.ofSeconds(20));
+        store.put(later, 8_000);
+
+        store.awaitExpired(KEY);
+        store.advance(8_000);
+        store.assertNotDue(later);
     }
 
     @Test

@@ -74,15 +74,15 @@ class ReplicatedExpiryTest {
     }
 
     @Test
-    void clockJumpsDoNotShortenATtl() {
+    void changesOfTheWallClocksDoNotShortenATtl() {
         Bytes key = Bytes.utf8("jumps");
         cluster.put(key, 10_000);
-        cluster.jump(Duration.ofDays(1)); // counts as 100 ms
-        cluster.assertNotDue(key);
-        cluster.jump(Duration.ofDays(-2));
-        cluster.jump(Duration.ofDays(1));
+        for (int days : List.of(1, -2, 1)) {
+            cluster.moveWallClocks(Duration.ofDays(days));
+            cluster.assertNotDue(key);
+        }
         cluster.transferTo(cluster.leader().self().getStoreId() % 3 + 1);
-        cluster.advance(9_800);
+        cluster.advance(10_000);
         cluster.assertNotDue(key);
 
         cluster.advance(1);

@@ -17,8 +17,8 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TaskScheduler;
-import io.flaredb.rpc.time.TimeSource;
-import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
@@ -60,7 +60,7 @@ class RegionPeerTest {
                         FROM_B_TO_D,
                         FROM_B_TO_D.getPeers(0),
                         new ProposalLimiter(Runnable::run),
-                        new ElapsedClock(TimeSource.SYSTEM),
+                        new StoreClocks(ServerEnvironment.DEFAULT, new ClusterVersion(_ -> {})),
                         new HistoryRetention(
                                 TaskScheduler.SYSTEM,
                                 engine.replicas().diskSpace(),

@@ -121,7 +121,9 @@ abstract class ExpiryContract {
                         () -> typed.async().put("a", 1L).join(),
                         () -> cas.batch(List.of(typed.putOperation("a", 1L))),
                         () -> db.runTransaction(tx -> tx.put(KEY, VALUE)),
-                        () -> db.runTransaction(tx -> tx.put(KEY, tx.get(KEY).orElseThrow().value())),
+                        () ->
+                                db.runTransaction(
+                                        tx -> tx.put(KEY, tx.get(KEY).orElseThrow().value())),
                         () -> db.runTransaction(tx -> typed.in(tx).put("a", 1L)));
         List<Runnable> keeping =
                 List.of(
@@ -131,7 +133,8 @@ abstract class ExpiryContract {
                         () -> cas.put(KEY, VALUE, Expiry.keep()),
                         () -> cas.batch(List.of(CasOperation.put(KEY, VALUE, Expiry.keep()))),
                         () -> db.runTransaction(tx -> tx.put(KEY, VALUE, Expiry.keep())));
-        for (Expiry expiry : List.of(Expiry.after(HOUR), Expiry.lease(leases.grantUnmanaged(HOUR)))) {
+        for (Expiry expiry :
+                List.of(Expiry.after(HOUR), Expiry.lease(leases.grantUnmanaged(HOUR)))) {
             for (Runnable put : puts) {
                 cas.put(KEY, VALUE, expiry);
                 put.run();

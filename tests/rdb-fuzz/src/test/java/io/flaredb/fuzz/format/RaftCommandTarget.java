@@ -16,6 +16,7 @@ import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.command.SnapshotHandle;
+import io.flaredb.kv.command.WallTime;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -102,7 +103,11 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.ChangeRange(new RegionBounds(2, KeyRange.ALL)));
         commands.add(
                 new RaftCommand.InheritDeadlineOffsets(
-                        new DeadlineOffsets(new TreeMap<>(Map.of(Bytes.utf8("m"), -5L)))));
+                        new DeadlineOffsets(
+                                new TreeMap<>(
+                                        Map.of(
+                                                Bytes.utf8("m"),
+                                                new DeadlineOffsets.Offset(-5, 7))))));
         commands.add(new RaftCommand.ComputeHash(6));
         commands.add(new RaftCommand.Merge(RaftCommand.Merge.Step.ABORT, MergeSource.NONE));
         commands.add(new RaftCommand.RaiseVersionBase(7));
@@ -116,6 +121,8 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.RenewVersions(List.of(key, value)));
         commands.add(new RaftCommand.ExpireAllSessions(8));
         commands.add(new RaftCommand.Stamped(10, new RaftCommand.Tick()));
+        commands.add(
+                new RaftCommand.Stamped(10, new WallTime(500, 600, 700), new RaftCommand.Tick()));
         commands.add(new RaftCommand.Stamped(11, new RaftCommand.Expire(List.of(key, value))));
         commands.add(
                 new RaftCommand.ExpireAttached(

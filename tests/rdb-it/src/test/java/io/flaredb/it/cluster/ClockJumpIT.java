@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.fault.FakeClock;
@@ -79,6 +80,43 @@ class ClockJumpIT {
             clocks.get((leader + 1) % SERVERS).set(Duration.ofHours(-3));
             casAndVerify(db, version);
             clocks.forEach(clock -> clock.set(Duration.ZERO));
+            ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
+        }
+    }
+
+    @Test
+    void downtimeCountsForTtlsByTheClocksOfMostServers() throws IOException {
+        FakeClock.missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
+        FakeClock right = clock("right");
+        FakeClock wrong = clock("wrong");
+        List<NodeSpec> servers = new ArrayList<>();
+        for (FakeClock clock : List.of(wrong, right, right)) {
+            servers.add(
+                    NodeSpec.local(directory.resolve("server-" + servers.size()))
+                            .with(clock.environment()));
+        }
+        NodeSpec pd = NodeSpec.local(directory.resolve("pd")).with(right.environment());
+        try (ReplicatedCluster cluster = new ReplicatedCluster(directory, pd, servers)) {
+            FlareDb db = cluster.client(FlareProcess.DEADLINE);
+            Bytes overdue = Bytes.utf8("overdue");
+            Bytes leased = Bytes.utf8("leased");
+            db.cas().put(overdue, KEY, Expiry.after(Duration.ofMinutes(30)));
+            db.cas().put(KEY, KEY, Expiry.after(Duration.ofHours(3)));
+            db.cas()
+                    .put(
+                            leased,
+                            KEY,
+                            Expiry.lease(db.leases().grantUnmanaged(Duration.ofMinutes(30))));
+            cluster.killAll();
+
+            right.set(Duration.ofHours(1));
+            wrong.set(Duration.ofDays(1));
+            cluster.startAll();
+
+            await().atMost(FlareProcess.DEADLINE).until(() -> db.cas().get(overdue).isEmpty());
+            assertThat(db.cas().get(KEY).orElseThrow().ttl().orElseThrow())
+                    .isBetween(Duration.ofMinutes(110), Duration.ofMinutes(121));
+            assertThat(db.cas().get(leased)).isPresent();
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
         }
     }

@@ -15,11 +15,13 @@ import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.command.RestoreStep;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.kv.command.SnapshotHandle;
+import io.flaredb.kv.command.WallTime;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.meta.DeadlineOffsets;
+import io.flaredb.storage.meta.DeadlineOffsets.Offset;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.ArrayList;
 import java.util.HexFormat;
@@ -105,6 +107,7 @@ final class CommandSamples {
                 .forEach(each -> lines.add(COMMAND + hex.formatHex(RaftCommandCodec.encode(each))));
         RESULTS.forEach(each -> lines.add("result " + hex.formatHex(ResultCodec.encode(each))));
         lines.add("result " + hex.formatHex(ResultCodec.fenced()));
+        lines.add("result " + hex.formatHex(ResultCodec.encode(new CommandResult.Swapped(1), 2)));
         return lines;
     }
 
@@ -121,7 +124,14 @@ final class CommandSamples {
                                 new RaftCommand.InEpoch(1, write),
                                 new RaftCommand.ChangeRange(new RegionBounds(1, RANGE)),
                                 new RaftCommand.InheritDeadlineOffsets(
-                                        new DeadlineOffsets(new TreeMap<>(Map.of(KEY, 1L)))),
+                                        new DeadlineOffsets(
+                                                new TreeMap<>(Map.of(KEY, new Offset(1, 1))))),
+                                new RaftCommand.InheritDeadlineOffsets(
+                                        new DeadlineOffsets(
+                                                new TreeMap<>(Map.of(KEY, new Offset(1, 2))))),
+                                new RaftCommand.Stamped(1, new WallTime(2, 3, 4), write),
+                                new RaftCommand.IdempotentWrite(
+                                        new ClientRequestId(1, 2, 4, 3, 5, 7), 6, write.command()),
                                 new RaftCommand.Split(new RegionId(1), KEY, VALUE),
                                 new RaftCommand.ExpireSessions(1),
                                 new RaftCommand.ExpireAllSessions(1),

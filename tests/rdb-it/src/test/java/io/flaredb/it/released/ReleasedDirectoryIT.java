@@ -32,7 +32,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Opens a sample of each released format. Its release has crashed with unapplied log entries, a
  * prepared transaction and a large etcd write in progress. The commit 79307735 wrote the samples of
- * format 16, and ea00fd29 those of format 17.
+ * format 16, and ea00fd29 those of format 17. The commit that added a later format wrote its
+ * samples.
  */
 class ReleasedDirectoryIT {
     private static final Path SAMPLES =

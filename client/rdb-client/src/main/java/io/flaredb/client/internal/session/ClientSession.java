@@ -99,12 +99,13 @@ public final class ClientSession {
      * released, for example after session expiry, although the region may then only report that it
      * has expired.
      */
-    RequestId id(long sequence) {
+    RequestId id(long sequence, long nonce) {
         return RequestId.newBuilder()
                 .setClientId(clientId)
                 .setSequence(sequence)
                 .setLowestInFlight(Math.min(lowestInFlight(), sequence))
                 .setSessionStartMs(startMs)
+                .setNonce(nonce)
                 .build();
     }
 }

@@ -63,7 +63,8 @@ public final class SessionPool {
             ClientSession session = current;
             long sequence = isOld(session) ? 0 : session.acquire();
             if (sequence != 0) {
-                return new RequestTicket(this, session, sequence);
+                return new RequestTicket(
+                        this, session, sequence, clockMs.getAsLong() - session.createdMs());
             }
             rotate(session);
         }

@@ -61,7 +61,9 @@ public final class KvMessageMapper {
         ExpiryMapper.ifChange(expiryOf(operation), message::setExpiry);
         switch (operation) {
             case CasOperation.Swap swap -> message.setSwap(toProto(swap.value()));
-            case CasOperation.Put put -> message.setPut(toProto(put.value())).setKeepExpiry(put.expiry() instanceof Expiry.Keep);
+            case CasOperation.Put put ->
+                    message.setPut(toProto(put.value()))
+                            .setKeepExpiry(put.expiry() instanceof Expiry.Keep);
             case CasOperation.Delete _ -> message.setDelete(CasDelete.getDefaultInstance());
             default -> message.setCheck(CasCheck.getDefaultInstance());
         }

@@ -1,0 +1,22 @@
+package io.flaredb.rpc.monitor;
+
+import java.util.List;
+
+/** An interval that contains the current time, in milliseconds since the Unix epoch. */
+public record TimeBounds(long earliestMillis, long latestMillis) {
+    public static TimeBounds exactly(long millis) {
+        return new TimeBounds(millis, millis);
+    }
+
+    /**
+     * Returns an interval that is right if at least half of the clocks are, so one wrong clock of
+     * two only widens it.
+     *
+     * @param clocks the time by each server's clock; not empty
+     */
+    public static TimeBounds ofMost(List<TimeBounds> clocks) {
+        long[] earliest = clocks.stream().mapToLong(TimeBounds::earliestMillis).sorted().toArray();
+        long[] latest = clocks.stream().mapToLong(TimeBounds::latestMillis).sorted().toArray();
+        return new TimeBounds(earliest[(clocks.size() - 1) / 2], latest[clocks.size() / 2]);
+    }
+}
