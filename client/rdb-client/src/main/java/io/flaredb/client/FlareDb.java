@@ -144,10 +144,11 @@ public interface FlareDb extends AutoCloseable {
      * the body has read only with a plain {@code get} or {@code batchGet}, and a body that returns
      * a future.
      *
-     * <p>A run that will not commit can see inconsistent data. An exception from the body is
-     * therefore thrown only if its reads were consistent. Nothing is written in that case. An
-     * {@link OutcomeUnknownException} of the body becomes the cause of a {@link
-     * RequestRejectedException}, because it describes another write.
+     * <p>A run that will not commit can see inconsistent data. If that makes it read the same keys
+     * again and again, a read fails and the body runs again. An exception from the body is thrown
+     * only if its reads were consistent. Nothing is written in that case. An {@link
+     * OutcomeUnknownException} of the body becomes the cause of a {@link RequestRejectedException},
+     * because it describes another write.
      *
      * @return the body's result and the commit timestamp. The writes are durable, and happened
      *     exactly once.

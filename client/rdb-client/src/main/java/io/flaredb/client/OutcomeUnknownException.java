@@ -127,6 +127,18 @@ public final class OutcomeUnknownException extends FlareDbException {
                 .completeOn(completionExecutor, Futures.mapFailure(lookup, this::inheritExecutor));
     }
 
+    /**
+     * Returns why the outcome is unknown, without saying that the write may have happened. Use it
+     * in a message about a write that you have resolved.
+     */
+    public String reason() {
+        return switch (getCause()) {
+            case null -> "no response has arrived";
+            case OutcomeUnknownException inner -> inner.reason();
+            case Throwable cause -> String.valueOf(cause.getMessage());
+        };
+    }
+
     /** A failed resolution can itself be resolved, and must use the same executor. */
     private Throwable inheritExecutor(Throwable failure) {
         return executor != null && failure instanceof OutcomeUnknownException unknown

@@ -52,7 +52,7 @@ public final class DiskWriteException extends Exception {
                             "data directory " + dataDirectory + " is corrupt: " + reason(), this);
             case DISK_FULL, IO_ERROR ->
                     new WriteFailedException(
-                            "writing to data directory %s failed, the outcome is unknown: %s"
+                            "writing to data directory %s failed: %s"
                                     .formatted(dataDirectory, reason()),
                             this);
         };

@@ -85,7 +85,7 @@ public final class WriteOutcomeResolver {
                         .formatted(
                                 partial.written().size(),
                                 partial.notWritten().size(),
-                                reason(unknown)));
+                                unknown.reason()));
     }
 
     private static CommandException partiallyDeleted(
@@ -100,22 +100,11 @@ public final class WriteOutcomeResolver {
         return new CommandException(
                 ExitCode.FAILED,
                 "the range was deleted in %d of %d regions; %s was not and will not be deleted: %s"
-                        .formatted(deleted, regions, remaining, reason(unknown)));
+                        .formatted(deleted, regions, remaining, unknown.reason()));
     }
 
     private static UnavailableException notApplied(OutcomeUnknownException unknown) {
         return new UnavailableException(
-                "the write was not applied and will not be applied: " + reason(unknown), unknown);
-    }
-
-    /** Returns the underlying cause, without the statement that the outcome is unknown. */
-    private static String reason(OutcomeUnknownException unknown) {
-        Throwable cause = unknown;
-        while (cause instanceof OutcomeUnknownException && cause.getCause() != null) {
-            cause = cause.getCause();
-        }
-        return cause instanceof OutcomeUnknownException
-                ? "the request timed out"
-                : String.valueOf(cause.getMessage());
+                "the write was not applied and will not be applied: " + unknown.reason(), unknown);
     }
 }

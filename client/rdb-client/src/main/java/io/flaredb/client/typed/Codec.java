@@ -11,8 +11,12 @@ import java.util.Objects;
  * Converts the values of a {@link TypedKv} to and from bytes. Implementations must be thread-safe.
  *
  * <pre>{@code
+ * var mapper = JsonMapper.builder().enable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES).build();
  * Codec<User> json = Codec.of(mapper::writeValueAsBytes, bytes -> mapper.readValue(bytes, User.class));
  * }</pre>
+ *
+ * <p>A decoder must keep or reject the fields that it does not know. An update would erase those
+ * that it ignores.
  *
  * @param <V> the type of the values, which are never null
  */

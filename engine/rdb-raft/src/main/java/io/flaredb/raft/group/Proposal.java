@@ -66,6 +66,6 @@ final class Proposal<R> implements Closure {
             return new NotLeaderException(group.state().leader());
         }
         return new RaftOutcomeUnknownException(
-                "the outcome of the proposal is unknown: " + status.getErrorMsg());
+                "the leader has not confirmed the log entry: " + status.getErrorMsg());
     }
 }

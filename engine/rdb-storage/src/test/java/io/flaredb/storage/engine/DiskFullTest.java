@@ -80,7 +80,7 @@ final class DiskFullTest {
                 assertThat(writeUntilFailure(engine, valueBytes))
                         .isInstanceOf(WriteFailedException.class)
                         .hasMessage(
-                                "writing to data directory %s failed, the outcome is unknown: disk full"
+                                "writing to data directory %s failed: disk full"
                                         .formatted(dataDir));
                 await().atMost(Duration.ofSeconds(60))
                         .untilAsserted(() -> {

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.CrossRegionException;
@@ -302,8 +303,12 @@ final class CommitAttempt {
      * Maps a failure before the decision. The client must neither change its route because of
      * another region, nor consider the outcome unknown.
      */
-    private static RuntimeException withoutEffect(Throwable cause) {
-        String reason = "cannot prepare the transaction: " + cause.getMessage();
+    static RuntimeException withoutEffect(Throwable cause) {
+        String reason =
+                "cannot prepare the transaction: "
+                        + (cause instanceof OutcomeUnknownException unknown
+                                ? unknown.reason()
+                                : cause.getMessage());
         return switch (cause) {
             case InvalidRequestException _ -> new IllegalArgumentException(reason);
             case RequestRejectedException _ -> RegionErrors.storeNotWritable(reason);

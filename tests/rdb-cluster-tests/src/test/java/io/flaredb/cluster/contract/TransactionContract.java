@@ -1,6 +1,7 @@
 package io.flaredb.cluster.contract;
 
 import static io.flaredb.bytes.Bytes.utf8;
+import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -15,6 +16,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.ScanOptions;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.lease.LeaseId;
@@ -48,6 +50,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Transactions and batches on three regions, split at "h" and "p". The tests of a class share one
@@ -383,6 +387,91 @@ abstract class TransactionContract {
             assertThat(tx.get(Z).isPresent()).isEqualTo(first);
         });
         assertThat(runs).hasValue(2);
+    }
+
+    /** Each key names the next one. The two states have no cycle, but a mix of them has. */
+    @ParameterizedTest
+    @ValueSource(strings = {"get", "batchGet", "scan", "get after scan", "catch"})
+    void runsABodyAgainThatInconsistentReadsHaveSentIntoALoop(String how) {
+        db.cas().batch(List.of(CasOperation.put(A, M), CasOperation.put(Z, A)));
+        AtomicInteger runs = new AtomicInteger();
+        AtomicInteger reads = new AtomicInteger();
+
+        commit(tx -> {
+            runs.incrementAndGet();
+            Bytes afterZ = tx.scan(new KeyRange(Z, Z.next()), 1).getFirst().value();
+            for (Bytes key = Z; !key.equals(M); ) {
+                assertThat(reads.incrementAndGet()).isLessThan(500);
+                try {
+                    key =
+                            switch (how) {
+                                case "batchGet" ->
+                                        requireNonNull(tx.batchGet(List.of(key)).get(key)).value();
+                                case "get after scan" ->
+                                        key.equals(Z) ? afterZ : tx.get(key).orElseThrow().value();
+                                case "scan" ->
+                                        key.equals(Z)
+                                                ? afterZ
+                                                : tx.scan(new KeyRange(key, key.next()), 1)
+                                                        .getFirst()
+                                                        .value();
+                                default -> tx.get(key).orElseThrow().value();
+                            };
+                } catch (UnavailableException e) {
+                    if (!how.equals("catch")) {
+                        throw e;
+                    }
+                    return;
+                }
+                if (reads.get() == 1) {
+                    onAnotherThread(() ->
+                            db.cas()
+                                    .batch(
+                                            List.of(
+                                                    CasOperation.put(A, Z),
+                                                    CasOperation.put(Z, M))));
+                }
+            }
+        });
+
+        assertThat(runs).hasValue(2);
+        assertThat(reads).hasValueLessThan(500);
+    }
+
+    @Test
+    void runsABodyOnceThatKeepsReadingUnchangedKeys() {
+        db.cas().put(A, A);
+        assertThat(
+                        runsWith(
+                                tx -> {
+                                    tx.scan(new KeyRange(A, M), 10);
+                                    tx.put(Z, Z);
+                                    for (int i = 0; i < 300; i++) {
+                                        tx.batchGet(List.of(A, M, Z));
+                                    }
+                                },
+                                () -> {}))
+                .isOne();
+    }
+
+    @Test
+    void readAfterAPutShowsTheExpiryThatTheKeyKeeps() {
+        LeaseId lease = db.leases().grantUnmanaged(Duration.ofHours(1));
+        db.cas().put(A, A, Expiry.after(Duration.ofHours(1)));
+        db.cas().put(M, M, Expiry.lease(lease));
+        db.cas().put(Z, Z);
+        commit(tx -> {
+            tx.put(A, Z, Expiry.keep());
+            tx.put(M, Z, Expiry.keep());
+            tx.put(Z, Z, Expiry.afterIfCreated(Duration.ofHours(1)));
+
+            assertThat(tx.scan(KeyRange.ALL, 3))
+                    .map(entry -> entry.ttl().isPresent())
+                    .containsExactly(true, false, false);
+            assertThat(tx.get(A).orElseThrow().ttl()).isPresent();
+            assertThat(requireNonNull(tx.batchGet(List.of(M)).get(M)).lease()).contains(lease);
+            assertThat(tx.get(Z).orElseThrow().ttl()).isEmpty();
+        });
     }
 
     @Test

@@ -210,7 +210,12 @@ final class KeyRegistration implements Registration, WatchListener {
             started.completeExceptionally(
                     error instanceof OutcomeUnknownException || error instanceof LeaseEndedException
                             ? new UnavailableException(
-                                    "cannot register key " + key + ": " + error.getMessage())
+                                    "cannot register key "
+                                            + key
+                                            + ": "
+                                            + (error instanceof OutcomeUnknownException unknown
+                                                    ? unknown.reason()
+                                                    : error.getMessage()))
                             : error);
             return;
         }

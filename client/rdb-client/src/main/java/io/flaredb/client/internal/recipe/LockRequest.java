@@ -7,6 +7,7 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
@@ -364,7 +365,12 @@ final class LockRequest implements LockManager.Contender {
         if (outage != null && wait != Wait.CANCELLED) {
             fail(
                     new UnavailableException(
-                            "cannot acquire lock " + keys.name() + ": " + outage.getMessage(),
+                            "cannot acquire lock "
+                                    + keys.name()
+                                    + ": "
+                                    + (outage instanceof OutcomeUnknownException unknown
+                                            ? unknown.reason()
+                                            : outage.getMessage()),
                             outage));
         } else {
             finish();

@@ -29,9 +29,18 @@ record KeyState(Bytes key, @Nullable Read stored, @Nullable Write write) {
      */
     record Write(@Nullable Bytes value, @Nullable Long delta, Expiry expiry) {}
 
+    /** Returns whether the key was read or replaced, although it may keep an unread expiry. */
+    boolean hasKnownValue() {
+        return stored != null || (write != null && write.delta() == null);
+    }
+
     /** Returns whether {@link #visible} needs no read. */
     boolean isKnown() {
-        return stored != null || (write != null && write.delta() == null);
+        return stored != null
+                || (write != null
+                        && write.delta() == null
+                        && !(write.expiry() instanceof Expiry.Keep)
+                        && !(write.expiry() instanceof Expiry.AfterIfCreated));
     }
 
     boolean isDeleted() {
@@ -65,7 +74,7 @@ record KeyState(Bytes key, @Nullable Read stored, @Nullable Write write) {
 
     /** Adds an increment, which becomes a put if the value is known. */
     KeyState withIncrement(long delta, Expiry expiry) {
-        if (isKnown()) {
+        if (hasKnownValue()) {
             return withValue(sum(visible(), delta), expiry);
         }
         long earlier = write == null || write.delta() == null ? 0 : write.delta();

@@ -34,6 +34,7 @@ import java.util.function.Supplier;
 record OptimisticTransaction(
         ReadWriteSet state,
         PriorityTracker priority,
+        LoopDetector loops,
         Deadline deadline,
         RetriedFunction body,
         Executor executor)
@@ -67,7 +68,7 @@ record OptimisticTransaction(
             ArgumentValidator.checkKey(key);
             KeyState current = state.stateOf(key);
             return current.isKnown()
-                    ? CompletableFuture.completedFuture(current.visible())
+                    ? loops.onRepeatedRead().thenApply(_ -> current.visible())
                     : priority.readerOf(List.of(key))
                             .read(key, deadline)
                             .thenApply(value -> state.addRead(current, value));
@@ -79,13 +80,10 @@ record OptimisticTransaction(
         return start(() -> {
             List<Bytes> wanted = List.copyOf(keys);
             List<KeyState> states = wanted.stream().map(state::stateOf).toList();
-            return priority.readerOf(wanted)
-                    .readAll(
-                            states.stream()
-                                    .filter(each -> !each.isKnown())
-                                    .map(KeyState::key)
-                                    .toList(),
-                            deadline)
+            List<Bytes> unread =
+                    states.stream().filter(each -> !each.isKnown()).map(KeyState::key).toList();
+            return pass(unread.isEmpty())
+                    .thenCompose(_ -> priority.readerOf(wanted).readAll(unread, deadline))
                     .thenApply(stored -> {
                         Map<Bytes, VersionedValue> found = new LinkedHashMap<>();
                         for (KeyState each : states) {
@@ -113,8 +111,10 @@ record OptimisticTransaction(
             long limit =
                     Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
                             + written.stream().filter(KeyState::isDeleted).count();
-            return priority.readerOf(range)
-                    .scanAll(range, options.withLimit(limit), deadline)
+            return pass(state.hasScanned(range))
+                    .thenCompose(_ ->
+                            priority.readerOf(range)
+                                    .scanAll(range, options.withLimit(limit), deadline))
                     .thenApply(stored -> {
                         List<VersionedEntry> visible = merge(stored, written, options);
                         KeyRange covered = coveredPart(range, visible, options);
@@ -126,6 +126,10 @@ record OptimisticTransaction(
                         return visible;
                     });
         });
+    }
+
+    private CompletableFuture<Void> pass(boolean isRepeated) {
+        return isRepeated ? loops.onRepeatedRead() : CompletableFuture.completedFuture(null);
     }
 
     private static List<VersionedEntry> merge(
@@ -170,7 +174,6 @@ record OptimisticTransaction(
     }
 
     private <T> CompletableFuture<T> start(Supplier<CompletableFuture<T>> read) {
-        // Also ends a body that inconsistent reads have sent into a loop.
         if (deadline.isExpired()) {
             return CompletableFuture.failedFuture(TransactionRunner.timedOut(deadline));
         }

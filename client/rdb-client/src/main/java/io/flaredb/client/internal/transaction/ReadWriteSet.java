@@ -14,7 +14,9 @@ import io.flaredb.client.internal.operation.ArgumentValidator;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.ScannedRange;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -40,7 +42,38 @@ final class ReadWriteSet {
 
     /** Returns whether the transaction has read or scanned a key, or has already replaced it. */
     synchronized boolean isValidated(Bytes key) {
-        return stateOf(key).isKnown() || ranges.stream().anyMatch(range -> range.contains(key));
+        return stateOf(key).hasKnownValue()
+                || ranges.stream().anyMatch(range -> range.contains(key));
+    }
+
+    /** Returns whether the transaction has scanned a key of a range. */
+    synchronized boolean hasScanned(KeyRange range) {
+        return ranges.stream().anyMatch(scanned -> !scanned.intersect(range).isEmpty());
+    }
+
+    /**
+     * What a run has read so far.
+     *
+     * @param versions 0 for an absent key
+     */
+    record Reads(Map<Bytes, Long> versions, List<KeyRange> ranges, long scanDigest) {}
+
+    synchronized Reads reads() {
+        Map<Bytes, Long> versions = new HashMap<>();
+        for (KeyState state : keys.values()) {
+            if (state.stored() != null) {
+                versions.put(
+                        state.key(),
+                        state.stored().value().map(VersionedValue::version).orElse(0L));
+            }
+        }
+        return new Reads(versions, List.copyOf(ranges), scanDigest);
+    }
+
+    static long digestOf(List<VersionedEntry> entries) {
+        ScanDigest digest = new ScanDigest();
+        entries.forEach(entry -> digest.add(entry.key(), entry.version()));
+        return digest.value();
     }
 
     /** Returns the keys that the transaction has written in a range. */
@@ -95,9 +128,7 @@ final class ReadWriteSet {
                                     SizeLimits.MAX_TRANSACTION_SCANNED_KEYS));
         }
         grow(0, 1, range.startInclusive().size() + range.endExclusive().size());
-        ScanDigest digest = new ScanDigest();
-        stored.forEach(entry -> digest.add(entry.key(), entry.version()));
-        scanDigest += digest.value();
+        scanDigest += digestOf(stored);
         scannedKeys += stored.size();
         ranges.add(range);
     }

@@ -21,7 +21,6 @@ import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
@@ -92,8 +91,10 @@ public record TransactionRunner(
 
         private CompletableFuture<Committed<T>> runOnce() {
             ReadWriteSet state = new ReadWriteSet();
+            LoopDetector loops = new LoopDetector(state, cas, deadline);
             AsyncTransaction tx =
-                    new OptimisticTransaction(state, priority, deadline, function, readExecutor);
+                    new OptimisticTransaction(
+                            state, priority, loops, deadline, function, readExecutor);
             try {
                 return CompletableFuture.supplyAsync(
                                 () -> function.call(() -> withDeadline(body.apply(tx), deadline)),
@@ -103,11 +104,15 @@ public record TransactionRunner(
                             function.beginCommit();
                             return value;
                         })
-                        .handle((value, error) ->
-                                error == null
-                                        ? commit(state, value)
-                                        : failIfConsistent(
-                                                state, function.toOperationFailure(error), 1))
+                        .handle((value, error) -> {
+                            if (loops.isOutdated()) {
+                                throw conflict(state.close(/* withWrites= */ false));
+                            }
+                            return error == null
+                                    ? commit(state, value)
+                                    : failIfConsistent(
+                                            state, function.toOperationFailure(error), 1);
+                        })
                         .thenCompose(result -> result)
                         .whenComplete((committed, error) -> {
                             if (error != null
@@ -238,12 +243,11 @@ public record TransactionRunner(
 
     /** A request without writes has no effect, whatever its outcome. */
     private static Throwable failureOf(CommitRequest request, Throwable cause) {
-        return cause instanceof OutcomeUnknownException
+        return cause instanceof OutcomeUnknownException unknown
                         && request.getOperationsList().stream()
                                 .allMatch(operation -> operation.hasCheck())
                 ? new UnavailableException(
-                        "cannot validate the transaction's reads: "
-                                + Objects.requireNonNullElse(cause.getCause(), cause).getMessage(),
+                        "cannot validate the transaction's reads: " + unknown.reason(),
                         cause.getCause())
                 : cause;
     }

@@ -137,6 +137,8 @@ public final class CallFailedException extends RuntimeException {
         if (description == null) {
             description = status.getCode().toString();
         }
+        // That is true of this call, but an earlier attempt may have been applied.
+        description = description.replace("the request had no effect: ", "");
         Throwable cause = status.getCause();
         return cause == null ? description : description + ": " + cause.getMessage();
     }

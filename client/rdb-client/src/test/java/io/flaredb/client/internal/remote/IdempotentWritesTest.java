@@ -14,6 +14,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.session.ClientSession;
+import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.scripted.ReplicatedFixture;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
@@ -140,6 +141,16 @@ class IdempotentWritesTest extends ReplicatedFixture {
         second.rejectFromNowOn(null);
         third.rejectFromNowOn(null);
         db.raw().put(KEY, VALUE); // with a new request ID
+    }
+
+    @Test
+    void messageOfAFailedAttemptMakesNoClaimAboutTheWrite() {
+        var status =
+                Status.FAILED_PRECONDITION.withDescription(
+                        "the request had no effect: it is too late");
+
+        assertThat(new CallFailedException(status, true).describe())
+                .endsWith("FAILED_PRECONDITION: it is too late");
     }
 
     @Test
