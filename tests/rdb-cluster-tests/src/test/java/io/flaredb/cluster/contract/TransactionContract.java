@@ -196,7 +196,7 @@ abstract class TransactionContract {
         List.of(A, M, Z)
                 .forEach(key -> db.cas().put(key, utf8("50"), Expiry.after(Duration.ofHours(1))));
         commit(tx -> {
-            tx.put(A, utf8("7"));
+            tx.put(A, utf8("7"), Expiry.keep());
             tx.increment(A, 1);
             tx.delete(M);
             tx.increment(M, -2);
@@ -496,7 +496,7 @@ abstract class TransactionContract {
             tx.put(A, M);
             tx.put(M, M, Expiry.lease(lease));
             tx.put(Z, Z, Expiry.after(Duration.ofMillis(1)));
-            tx.put(Z, M);
+            tx.put(Z, M, Expiry.keep());
         });
         db.leases().revoke(lease);
         assertThat(db.cas().get(M)).isEmpty();

@@ -547,7 +547,8 @@ record StoreRpcClient(
                                     state.recordFailure(
                                             route,
                                             "reports that the session of the write has expired in region "
-                                                    + region(route)),
+                                                    + region(route)
+                                                    + ", or that another write has its request ID"),
                                     error.getSessionExpired().getMinSessionStartMs()));
             case KIND_NOT_SET -> { // an error type from a newer server
                 locator.invalidate(route);
