@@ -98,7 +98,7 @@ final class ConsoleBackend implements AutoCloseable {
                                                     request.flag("unhealthy")));
             case SPACES ->
                     Namespace.namesAt(
-                            user.db().cluster().regions().stream()
+                            client(CallerIdentity.NODE).cluster().regions().stream()
                                     .map(each -> each.range().startInclusive()));
             case KEYS -> keys.list(request.range());
             case TREE -> KeyTree.children(keys, request.prefix(), request.range());

@@ -430,7 +430,13 @@ public final class StoreNode implements AutoCloseable {
     /** Creates the service for region administration. */
     public RegionService newRegionService() {
         return new RegionService(
-                loop, router, confChanges(), membershipVerifier(), rangeChanges(), engine);
+                loop,
+                router,
+                confChanges(),
+                membershipVerifier(),
+                rangeChanges(),
+                engine,
+                options.environment().accessControl());
     }
 
     public ControlLoop controlLoop() {

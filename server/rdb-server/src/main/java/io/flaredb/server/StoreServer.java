@@ -145,7 +145,11 @@ public final class StoreServer implements AutoCloseable {
                             admission.guard(service, KvService.OVERLOADED),
                             requested.advertised()));
         }
-        watchService = new WatchService(node.watches(), node.requestErrors());
+        watchService =
+                new WatchService(
+                        node.watches(),
+                        node.requestErrors(),
+                        options.environment().accessControl());
         services.add(checkingTargetHost(watchService, requested.advertised()));
         peers =
                 new PeerMonitor(

@@ -74,7 +74,10 @@ public final class RegionCommand extends CommandGroup {
             KeyRange keys = range.toRange(options);
             Stream<RegionInfo> selected =
                     db.cluster().regions().stream()
-                            .filter(region -> !region.range().intersect(keys).isEmpty());
+                            // The range of a region is empty if its boundaries are hidden.
+                            .filter(region ->
+                                    keys.contains(region.range().startInclusive())
+                                            || !region.range().intersect(keys).isEmpty());
             if (sort != null) {
                 selected = selected.sorted(Comparator.comparingDouble(sort::of).reversed());
             }

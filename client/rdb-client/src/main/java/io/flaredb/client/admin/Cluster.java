@@ -187,7 +187,8 @@ public interface Cluster {
 
     /**
      * Returns all regions in key order. The list is empty until enough stores have joined to
-     * bootstrap the cluster.
+     * bootstrap the cluster. A boundary that the user may not read is rounded up, so the range of a
+     * region may be empty.
      */
     List<RegionInfo> regions();
 

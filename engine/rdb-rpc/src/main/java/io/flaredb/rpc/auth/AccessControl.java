@@ -237,6 +237,15 @@ public final class AccessControl {
         };
     }
 
+    /** Returns a caller's privileges, or none if its credentials have become invalid. */
+    public Privileges privilegesOrNone(CallerIdentity caller) {
+        try {
+            return privilegesOf(caller);
+        } catch (StatusException _) {
+            return Privileges.NONE;
+        }
+    }
+
     private Privileges privilegesOfUser(CallerIdentity caller) throws StatusException {
         PolicyIndex current = index;
         if (!caller.tokenId().isEmpty()) {

@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
 public enum AccessRule {
     /** Any caller, also one without credentials. */
     PUBLIC,
-    /** Any node or existing user. These RPCs reveal no stored keys except region boundaries. */
+    /** Any node or existing user. A {@link BoundaryMask} applies to the keys in the responses. */
     AUTHENTICATED,
     /** Any node or existing user. The store's request handler then checks each command's keys. */
     KEYS,

@@ -48,9 +48,16 @@ final class PrefixSet {
     }
 
     /** Returns the last range that starts at or before a key. */
-    private @Nullable KeyRange floor(Bytes key) {
+    @Nullable KeyRange floor(Bytes key) {
         int index = Arrays.binarySearch(starts, key);
         int floor = index >= 0 ? index : -index - 2;
         return floor >= 0 ? ranges.get(floor) : null;
+    }
+
+    /** Returns the first range that starts after a key. */
+    @Nullable KeyRange higher(Bytes key) {
+        int index = Arrays.binarySearch(starts, key);
+        int higher = index >= 0 ? index + 1 : -index - 1;
+        return higher < starts.length ? ranges.get(higher) : null;
     }
 }

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
 import java.util.List;
+import java.util.stream.Stream;
 
 /** The combined grants of all roles of one user. Immutable. */
 public final class Privileges {
@@ -18,23 +19,30 @@ public final class Privileges {
                             Grant.newBuilder().setPermission(Permission.PERMISSION_READ).build(),
                             Grant.newBuilder().setPermission(Permission.PERMISSION_WRITE).build()));
 
+    static final Privileges NONE = new Privileges(List.of());
+
     private final PrefixSet readable;
     private final PrefixSet writable;
+    private final BoundaryMask routingMask;
     private final boolean clusterAdmin;
 
     Privileges(List<Grant> grants) {
         readable = keysWith(Permission.PERMISSION_READ, grants);
         writable = keysWith(Permission.PERMISSION_WRITE, grants);
+        routingMask = new BoundaryMask(keysOf(grants.stream()));
         clusterAdmin =
                 grants.stream().anyMatch(grant -> isAdmin(grant) && grant.getPrefix().isEmpty());
     }
 
     private static PrefixSet keysWith(Permission permission, List<Grant> grants) {
-        return new PrefixSet(
+        return keysOf(
                 grants.stream()
-                        .filter(grant -> grant.getPermission() == permission || isAdmin(grant))
-                        .map(grant -> Bytes.wrap(grant.getPrefix().toByteArray()))
-                        .toList());
+                        .filter(grant -> grant.getPermission() == permission || isAdmin(grant)));
+    }
+
+    private static PrefixSet keysOf(Stream<Grant> grants) {
+        return new PrefixSet(
+                grants.map(grant -> Bytes.wrap(grant.getPrefix().toByteArray())).toList());
     }
 
     private static boolean isAdmin(Grant grant) {
@@ -63,5 +71,15 @@ public final class Privileges {
      */
     public List<KeyRange> readableParts(KeyRange range) {
         return readable.intersect(range);
+    }
+
+    /** Returns the mask for routes, which must separate all keys that the user may access. */
+    public BoundaryMask routingMask() {
+        return routingMask;
+    }
+
+    /** Returns the mask for listings, which also hides the keys that the user may only write. */
+    public BoundaryMask listingMask() {
+        return new BoundaryMask(readable);
     }
 }

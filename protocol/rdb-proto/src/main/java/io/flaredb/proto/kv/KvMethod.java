@@ -24,6 +24,12 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the response message
  */
 public final class KvMethod<Q, R> {
+    /**
+     * The region ID of a request that a store only validates and authorizes. No region has it, so
+     * the response to a permitted request is RegionNotFound.
+     */
+    public static final long AUTHORIZE_ONLY = -1;
+
     // Filled by the constructor during class initialization, so these must precede the constants.
     private static final List<KvMethod<?, ?>> ALL = new ArrayList<>();
     private static final Map<RequestCase, KvMethod<?, ?>> BATCHED =

@@ -587,6 +587,12 @@ public final class PlacementDriver implements AutoCloseable {
         return Optional.ofNullable(current.regionOf(key)).map(found -> withDetails(current, found));
     }
 
+    /** Returns the start key of a region, unless the region does not exist. */
+    public Optional<Bytes> startOfRegion(long regionId) {
+        return Optional.ofNullable(state.current().regions().find(regionId))
+                .map(ClusterState::startOf);
+    }
+
     /**
      * Returns the regions that overlap the range, in key order, from a consistent snapshot.
      *

@@ -3,7 +3,9 @@ package io.flaredb.pd.server;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.Privileges;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.ServiceDescriptor;
@@ -73,6 +75,23 @@ final class PdServiceBuilder {
     <Q, R> void read(MethodDescriptor<Q, R> method, BiFunction<PlacementDriver, Q, R> handler) {
         BiFunction<PlacementDriver, Q, R> checked = checkingCluster(method, handler);
         async(method, (request, call) -> onLeader(call, driver -> checked.apply(driver, request)));
+    }
+
+    /** Like {@link #read}, for a response that contains keys. */
+    <Q, R> void view(MethodDescriptor<Q, R> method, BiFunction<TopologyView, Q, R> handler) {
+        ToLongFunction<Q> clusterId = PolicyAdmin.longField(method, "cluster_id");
+        AccessControl access = node.options().environment().accessControl();
+        async(
+                method,
+                (request, call) -> {
+                    Privileges caller = access.privilegesOrNone(CallerIdentity.current());
+                    onLeader(
+                            call,
+                            driver -> {
+                                driver.requireCluster(clusterId.applyAsLong(request));
+                                return handler.apply(new TopologyView(driver, caller), request);
+                            });
+                });
     }
 
     /** Binds a handler that may block. */

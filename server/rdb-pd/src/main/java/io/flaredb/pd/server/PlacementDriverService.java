@@ -149,8 +149,8 @@ final class PlacementDriverService implements BindableService {
                 recoveries,
                 (driver, call) -> driver.recoverRegions(call.request()));
 
-        service.read(getGetRegionMethod(), PlacementDriverService::getRegion);
-        service.read(getScanRegionsMethod(), PlacementDriverService::scanRegions);
+        service.view(getGetRegionMethod(), PlacementDriverService::getRegion);
+        service.view(getScanRegionsMethod(), PlacementDriverService::scanRegions);
         service.read(getListStoresMethod(), PlacementDriverService::listStores);
         service.read(
                 getGetStoreMethod(),
@@ -158,17 +158,17 @@ final class PlacementDriverService implements BindableService {
                         GetStoreResponse.newBuilder()
                                 .setStore(driver.store(request.getStoreId()))
                                 .build());
-        service.read(
+        service.view(
                 getGetActivityMethod(),
-                (driver, request) ->
+                (view, request) ->
                         GetActivityResponse.newBuilder()
-                                .addAllSamples(driver.activity(request.getAfterMs()))
+                                .addAllSamples(view.activity(request.getAfterMs()))
                                 .build());
         service.read(
                 getListEventsMethod(),
                 (driver, request) ->
                         ListEventsResponse.newBuilder().addAllEvents(driver.events()).build());
-        service.read(getGetConfigMethod(), (driver, request) -> driver.scheduling().config());
+        service.view(getGetConfigMethod(), (view, request) -> view.config());
         service.read(
                 getListSchedulersMethod(), (driver, request) -> driver.scheduling().schedulers());
 
@@ -277,23 +277,26 @@ final class PlacementDriverService implements BindableService {
                 .build();
     }
 
-    private static GetRegionResponse getRegion(PlacementDriver driver, GetRegionRequest request) {
-        var response = GetRegionResponse.newBuilder().setClusterId(driver.clusterId());
-        driver.route(bound("key", request.getKey())).ifPresent(response::setRoute);
+    private static GetRegionResponse getRegion(TopologyView view, GetRegionRequest request) {
+        var response = GetRegionResponse.newBuilder().setClusterId(view.driver().clusterId());
+        view.route(bound("key", request.getKey())).ifPresent(response::setRoute);
         return response.build();
     }
 
-    private static ScanRegionsResponse scanRegions(
-            PlacementDriver driver, ScanRegionsRequest request) {
+    private static ScanRegionsResponse scanRegions(TopologyView view, ScanRegionsRequest request) {
         Bytes start = bound("start_key", request.getStartKey());
         Bytes end = bound("end_key", request.getEndKey());
-        List<RegionRoute> routes = driver.scanRegions(new KeyRange(start, end), request.getLimit());
+        KeyRange range = new KeyRange(start, end);
+        List<RegionRoute> routes =
+                request.getListing()
+                        ? view.listing(range, request.getStartRegionId(), request.getLimit())
+                        : view.routes(range, request.getLimit());
         List<RegionRoute> page = firstPage(routes, request.getLimit());
         boolean endsAtLimit =
                 page.size() == request.getLimit()
                         && !page.getLast().getRegion().getEndKey().isEmpty();
         return ScanRegionsResponse.newBuilder()
-                .setClusterId(driver.clusterId())
+                .setClusterId(view.driver().clusterId())
                 .addAllRoutes(page)
                 .setMore(page.size() < routes.size() || endsAtLimit)
                 .build();

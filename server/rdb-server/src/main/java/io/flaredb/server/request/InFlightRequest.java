@@ -3,7 +3,6 @@ package io.flaredb.server.request;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.server.region.RegionRouter;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -36,13 +35,9 @@ record InFlightRequest<R>(
     }
 
     /** Returns a request whose region errors name the current regions around a key. */
-    InFlightRequest<R> routedBy(RegionRouter router, Bytes key) {
+    InFlightRequest<R> routedBy(BoundaryGuard guard, Bytes key) {
         return new InFlightRequest<>(
-                method,
-                context,
-                responder,
-                measurement,
-                error -> router.withCurrentRegions(error, key));
+                method, context, responder, measurement, error -> guard.describe(error, key));
     }
 
     String user() {

@@ -25,6 +25,7 @@ import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.readsnapshot.SnapshotCoordinator;
 import io.flaredb.server.readsnapshot.SnapshotParticipant;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -166,7 +167,9 @@ public final class KvHandler {
         String logName = method.logName(request);
         InFlightRequest<R> inFlight =
                 track(method, logName, target.getRegionId(), context, responder);
+        var guard = new BoundaryGuard(router, authorizer, context.caller());
         KvOperation<R> operation;
+        boolean mustForward;
         try {
             KvRequestValidator.checkSize(
                     ((Message) request).getSerializedSize(), HeapBudget.HEAP_BYTES);
@@ -179,6 +182,7 @@ public final class KvHandler {
                             logName,
                             inFlight.context().caller(),
                             operations.prepare(method, request, inFlight.context().caller()));
+            mustForward = guard.mustForward(logName, request, target, operation.scope());
         } catch (RuntimeException e) {
             inFlight.fail(e);
             return;
@@ -189,15 +193,27 @@ public final class KvHandler {
                     operation.withId(
                             WriteFingerprint.addTo(operation.id(), method, (Message) request));
         }
-        if (target.getRegionId() == 0) {
+        if (target.getRegionId() == KvMethod.AUTHORIZE_ONLY) {
+            // Not an error, so the metrics do not count it.
+            responder.respond(
+                    method.errorResponse(
+                            RegionErrors.regionNotFound(target.getRegionId()).error()));
+        } else if (mustForward) {
             Q forwarded =
                     needsFingerprint
                             ? MessageFields.withRequestId(request, operation.id())
                             : request;
-            forward(method, forwarded, operation, inFlight);
+            forward(method, withoutRegion(forwarded, target), operation, inFlight, guard);
         } else {
-            executeInRegion(target, operation, inFlight);
+            executeInRegion(target, operation, inFlight, guard);
         }
+    }
+
+    private static <Q> Q withoutRegion(Q request, RegionContext target) {
+        return target.getRegionId() == 0
+                ? request
+                : MessageFields.withContext(
+                        request, target.toBuilder().clearRegionId().clearRegionEpoch().build());
     }
 
     /**
@@ -242,8 +258,11 @@ public final class KvHandler {
     }
 
     private <R> void executeInRegion(
-            RegionContext target, KvOperation<R> operation, InFlightRequest<R> request) {
-        InFlightRequest<R> inFlight = request.routedBy(router, operation.scope().firstKey());
+            RegionContext target,
+            KvOperation<R> operation,
+            InFlightRequest<R> request,
+            BoundaryGuard guard) {
+        InFlightRequest<R> inFlight = request.routedBy(guard, operation.scope().firstKey());
         switch (operation) {
             case KvOperation.Read<R> read
                     when target.getPriority().getTimestamp() != 0
@@ -300,7 +319,8 @@ public final class KvHandler {
             KvMethod<Q, R> method,
             Q request,
             KvOperation<R> operation,
-            InFlightRequest<R> inFlight) {
+            InFlightRequest<R> inFlight,
+            BoundaryGuard guard) {
         RequestForwarder current = forwarder;
         if (current == null) {
             inFlight.fail(
@@ -325,11 +345,11 @@ public final class KvHandler {
                 Responder.of(
                         response -> {
                             ended.set(true);
-                            inFlight.succeed(response);
+                            inFlight.succeed(guard.maskForwarded(request, response));
                         },
                         failure -> {
                             ended.set(true);
-                            inFlight.fail(failure);
+                            inFlight.fail(guard.maskForwarded(request, operation.scope(), failure));
                         }));
     }
 
@@ -376,7 +396,8 @@ public final class KvHandler {
                                 request.measurement().logName(),
                                 regionId(),
                                 request.context(),
-                                responder));
+                                responder),
+                        new BoundaryGuard(router, authorizer, CallerIdentity.NODE));
                 return outcome;
             }
         };

@@ -1,7 +1,5 @@
 package io.flaredb.server.request;
 
-import static io.flaredb.rpc.ByteStrings.toProto;
-
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
@@ -196,14 +194,11 @@ record LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonit
         return new KvOperation.Release<>(
                 scopeOf(range),
                 leaseId,
-                (region, finished) ->
+                (_, finished) ->
                         finished
                                 ? LeaseReleaseResponse.getDefaultInstance()
                                 : LeaseReleaseResponse.newBuilder()
-                                        .setResumeKey(
-                                                toProto(
-                                                        range.intersect(region.range())
-                                                                .startInclusive()))
+                                        .setResumeKey(request.getStartKey())
                                         .build());
     }
 

@@ -34,6 +34,9 @@ import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.BoundaryMask;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.change.ConfChangeCoordinator;
@@ -77,6 +80,7 @@ public final class RegionService extends FlareRegionImplBase {
     private final RangeChangeCoordinator rangeChanges;
     private final ExtensionWarnings warnings;
     private final ControlLoop loop;
+    private final AccessControl access;
 
     public RegionService(
             ControlLoop loop,
@@ -84,7 +88,9 @@ public final class RegionService extends FlareRegionImplBase {
             ConfChangeCoordinator confChanges,
             MembershipVerifier verifier,
             RangeChangeCoordinator rangeChanges,
-            StorageEngine engine) {
+            StorageEngine engine,
+            AccessControl access) {
+        this.access = access;
         this.warnings = new ExtensionWarnings(engine);
         this.rangeChanges = rangeChanges;
         this.verifier = verifier;
@@ -230,11 +236,15 @@ public final class RegionService extends FlareRegionImplBase {
     @Override
     public void checkWritable(
             CheckWritableRequest request, StreamObserver<CheckWritableResponse> out) {
+        BoundaryMask mask = access.privilegesOrNone(CallerIdentity.current()).routingMask();
         runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
-                error -> CheckWritableResponse.newBuilder().setRegionError(error).build(),
+                error ->
+                        CheckWritableResponse.newBuilder()
+                                .setRegionError(mask.shrink(error))
+                                .build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
                     region.confirmWritable().join();

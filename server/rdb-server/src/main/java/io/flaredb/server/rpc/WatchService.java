@@ -5,6 +5,8 @@ import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.proxy.WatchProxy;
 import io.flaredb.server.request.RequestFailure;
@@ -35,9 +37,11 @@ public final class WatchService implements BindableService {
 
     private final WatchHandler handler;
     private final RequestErrors errors;
+    private final AccessControl access;
     private volatile @Nullable WatchProxy proxy;
 
-    public WatchService(WatchHandler handler, RequestErrors errors) {
+    public WatchService(WatchHandler handler, RequestErrors errors, AccessControl access) {
+        this.access = access;
         this.errors = errors;
         this.handler = handler;
     }
@@ -79,13 +83,18 @@ public final class WatchService implements BindableService {
         var call = (ServerCallStreamObserver<R>) observer;
         call.setOnReadyThreshold(1); // ready means that nothing is unsent
         call.setOnCancelHandler(() -> {}); // without a handler, sending after a cancellation throws
-        WatchStream stream = open.apply(new GrpcSink<>(call, reset, errors));
+        WatchStream stream =
+                open.apply(new GrpcSink<>(call, reset, errors, access, CallerIdentity.current()));
         call.setOnReadyHandler(stream::onReady);
         call.setOnCancelHandler(stream::cancel);
     }
 
     private record GrpcSink<R>(
-            ServerCallStreamObserver<R> call, R resetMarker, RequestErrors errors)
+            ServerCallStreamObserver<R> call,
+            R resetMarker,
+            RequestErrors errors,
+            AccessControl access,
+            CallerIdentity sender)
             implements WatchSink<R> {
         @Override
         public boolean isReady() {
@@ -93,11 +102,19 @@ public final class WatchService implements BindableService {
         }
 
         @Override
+        @SuppressWarnings("unchecked") // the copy has the type of the response
         public void send(R response) {
             if (response instanceof WatchRegionResponse region && region.hasRegionError()) {
                 errors.reject(region.getRegionError());
+                BoundaryMask mask = access.privilegesOrNone(sender).routingMask();
+                call.onNext(
+                        (R)
+                                region.toBuilder()
+                                        .setRegionError(mask.shrink(region.getRegionError()))
+                                        .build());
+            } else {
+                call.onNext(response);
             }
-            call.onNext(response);
         }
 
         @Override

@@ -56,7 +56,8 @@ final class GrpcStoreFixture implements AutoCloseable {
         var admission = new AdmissionControl(loops, options.environment(), errors);
         List<BindableService> services = new ArrayList<>();
         service.services().forEach(kv -> services.add(admission.guard(kv, KvService.OVERLOADED)));
-        services.add(new WatchService(node.watches(), errors));
+        services.add(
+                new WatchService(node.watches(), errors, options.environment().accessControl()));
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),

@@ -100,7 +100,10 @@ final class HealthCheck {
     }
 
     private CompletableFuture<Void> probeAll(List<RegionInfo> regions) {
-        Queue<RegionInfo> pending = new ConcurrentLinkedQueue<>(regions);
+        // The caller has no route to a region whose boundaries are hidden.
+        Queue<RegionInfo> pending =
+                new ConcurrentLinkedQueue<>(
+                        regions.stream().filter(region -> !region.range().isEmpty()).toList());
         Deadline lastStart = probeDeadline();
         return CompletableFuture.allOf(
                 Stream.generate(() -> probeNext(pending, lastStart))

@@ -22,12 +22,30 @@ import java.util.concurrent.CompletableFuture;
  */
 public record BatchWriter(KvSender kv, Deadline deadline) {
 
-    /** Writes raw keys with one atomic write per region. */
+    /** Writes raw keys with one atomic write per region. A denied key fails all of them. */
     public CompletableFuture<Void> putAll(List<KeyValue> entries) {
         return KeyPartitioner.group(kv, entries, KeyValue::key, deadline)
                 .thenCompose(groups ->
-                        MultiRegionWrite.all(
-                                groups.stream().map(group -> putInRegion(group)).toList()));
+                        groups.size() <= 1
+                                ? putGroups(groups)
+                                : authorize(entries).thenCompose(_ -> putGroups(groups)));
+    }
+
+    private CompletableFuture<?> authorize(List<KeyValue> entries) {
+        List<KeyValue> keys =
+                Lists.transform(entries, entry -> new KeyValue(entry.key(), Bytes.EMPTY));
+        return kv.authorize(
+                KvMethod.RAW_BATCH_PUT,
+                entries.getFirst().key(),
+                () ->
+                        RawBatchPutRequest.newBuilder()
+                                .addAllEntries(Lists.transform(keys, KvMessageMapper::toProto))
+                                .build(),
+                deadline);
+    }
+
+    private CompletableFuture<Void> putGroups(List<List<KeyValue>> groups) {
+        return MultiRegionWrite.all(groups.stream().map(this::putInRegion).toList());
     }
 
     private MultiRegionWrite.Part putInRegion(List<KeyValue> entries) {

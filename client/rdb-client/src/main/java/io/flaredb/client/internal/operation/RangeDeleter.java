@@ -4,6 +4,7 @@ import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.spi.CrossRegionException;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -30,10 +31,26 @@ public record RangeDeleter(
     /** Limits the load of one deletion on the stores. The remaining parts wait for a free slot. */
     static final int MAX_CONCURRENT_REGIONS = 16;
 
-    /** Locates all regions before the first write, so a failed lookup deletes nothing. */
+    /**
+     * Locates all regions and authorizes the range before the first write, so a failed lookup or a
+     * denial deletes nothing.
+     */
     public CompletableFuture<Void> delete(KeyRange range) {
         ArgumentValidator.checkRange(range);
-        return KeyPartitioner.split(kv, range, deadline).thenCompose(this::deleteAll);
+        return KeyPartitioner.split(kv, range, deadline)
+                .thenCompose(parts ->
+                        parts.size() <= 1
+                                ? deleteAll(parts)
+                                : kv.authorize(
+                                                method,
+                                                range.startInclusive(),
+                                                () ->
+                                                        KvMessageMapper.withRange(
+                                                                DeleteRangeRequest
+                                                                        .getDefaultInstance(),
+                                                                range),
+                                                deadline)
+                                        .thenCompose(_ -> deleteAll(parts)));
     }
 
     private CompletableFuture<Void> deleteAll(List<KeyRange> ranges) {

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.pd;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.client.AccessDeniedException;
@@ -337,13 +338,22 @@ public final class PlacementClient {
     }
 
     public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
-        return regionsFrom(new ArrayList<>(), Bytes.EMPTY, deadline);
+        return regionsAfter(new ArrayList<>(), deadline);
     }
 
-    private CompletableFuture<List<RegionInfo>> regionsFrom(
-            List<RegionInfo> found, Bytes startKey, Deadline deadline) {
-        return callWithRetry(deadline, attemptDeadline -> scanRegions(startKey, attemptDeadline))
+    private CompletableFuture<List<RegionInfo>> regionsAfter(
+            List<RegionInfo> found, Deadline deadline) {
+        var request = ScanRegionsRequest.newBuilder().setListing(true);
+        if (!found.isEmpty()) { // an older PD continues at the key
+            request.setStartRegionId(found.getLast().id())
+                    .setStartKey(KvMessageMapper.toProto(found.getLast().range().endExclusive()));
+        }
+        ScanRegionsRequest page = request.build();
+        return callWithRetry(deadline, attemptDeadline -> scanRegions(page, attemptDeadline))
                 .thenCompose(response -> {
+                    if (response.getRoutesCount() > 0) {
+                        removeFrom(found, response.getRoutes(0).getRegion().getId());
+                    }
                     response.getRoutesList().stream()
                             .map(ClusterInfoMapper::region)
                             .forEach(region -> append(found, region));
@@ -353,13 +363,22 @@ public final class PlacementClient {
                                     : found.get(found.size() - 1).range().endExclusive();
                     return end.isEmpty()
                             ? CompletableFuture.completedFuture(List.copyOf(found))
-                            : regionsFrom(found, end, deadline);
+                            : regionsAfter(found, deadline);
                 });
+    }
+
+    /** Removes the regions of earlier pages that a page repeats. */
+    private static void removeFrom(List<RegionInfo> found, long regionId) {
+        int index = Lists.transform(found, RegionInfo::id).lastIndexOf(regionId);
+        if (index >= 0) {
+            found.subList(index, found.size()).clear();
+        }
     }
 
     /** Replaces the regions of earlier pages that have since been merged into {@code region}. */
     private static void append(List<RegionInfo> found, RegionInfo region) {
         while (!found.isEmpty()
+                && !found.getLast().range().isEmpty()
                 && region.range().contains(found.get(found.size() - 1).range().startInclusive())) {
             found.remove(found.size() - 1);
         }
@@ -401,12 +420,20 @@ public final class PlacementClient {
     }
 
     private CompletableFuture<ScanRegionsResponse> scanRegions(Bytes startKey, Deadline deadline) {
+        return scanRegions(
+                ScanRegionsRequest.newBuilder()
+                        .setStartKey(KvMessageMapper.toProto(startKey))
+                        .build(),
+                deadline);
+    }
+
+    private CompletableFuture<ScanRegionsResponse> scanRegions(
+            ScanRegionsRequest request, Deadline deadline) {
         return connection.callLeader(
                 PlacementDriverGrpc.getScanRegionsMethod(),
                 cluster ->
-                        ScanRegionsRequest.newBuilder()
+                        request.toBuilder()
                                 .setClusterId(cluster)
-                                .setStartKey(KvMessageMapper.toProto(startKey))
                                 .setLimit(REGIONS_PER_CALL)
                                 .build(),
                 deadline);

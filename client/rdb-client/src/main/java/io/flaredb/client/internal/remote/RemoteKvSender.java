@@ -6,10 +6,12 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +35,28 @@ record RemoteKvSender(
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
         return reader.locate(key, deadline);
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<?> authorize(
+            KvMethod<Q, R> method, Bytes key, Supplier<Q> request, Deadline deadline) {
+        if (!reader.stores().channels().hasTls()) {
+            return CompletableFuture.completedFuture(true);
+        }
+        Q whole = request.get();
+        return reader.stale()
+                .<Q, R, R, R>sendByKey(
+                        key,
+                        StoreMethod.authorizing(method),
+                        region ->
+                                MessageFields.withContext(
+                                        whole,
+                                        region.context().toBuilder()
+                                                .setRegionId(KvMethod.AUTHORIZE_ONLY)
+                                                .build()),
+                        (region, response) -> response,
+                        response -> response,
+                        deadline);
     }
 
     @Override

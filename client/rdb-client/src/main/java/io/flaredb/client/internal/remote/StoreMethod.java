@@ -46,6 +46,18 @@ record StoreMethod<Q, R>(
         return (StoreMethod<Q, R>) KV_METHODS.get(method.ordinal());
     }
 
+    /** Returns the description of a request for {@link KvMethod#AUTHORIZE_ONLY}. */
+    static <Q, R> StoreMethod<Q, R> authorizing(KvMethod<Q, R> method) {
+        return new StoreMethod<>(
+                method.descriptor(),
+                null,
+                Effect.NONE,
+                response -> {
+                    RegionError error = method.regionError(response);
+                    return error != null && error.hasRegionNotFound() ? null : error;
+                });
+    }
+
     private static <Q, R> StoreMethod<Q, R> describe(KvMethod<Q, R> method) {
         Effect effect =
                 switch (method.kind()) {

@@ -277,6 +277,13 @@ public final class RegionLocator {
         }
         lookupFailure = null; // the new lookup supersedes it
         lookUp(route.range().startInclusive(), Deadline.after(lookupTimeout))
+                // A route from before a revocation can start in a gap, which does not replace it.
+                .thenCompose(found ->
+                        found.regionId() == 0
+                                        && route.range().contains(found.range().endExclusive())
+                                ? lookUp(
+                                        found.range().endExclusive(), Deadline.after(lookupTimeout))
+                                : CompletableFuture.completedFuture(found))
                 .exceptionally(ignored -> route);
     }
 

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,6 +44,19 @@ public interface KvSender {
 
     /** Finds the region that contains a key. The empty key belongs to the first region. */
     CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline);
+
+    /**
+     * Fails with an {@code AccessDeniedException} unless the caller may make a whole request, which
+     * is not executed. Call it before a write is divided, because a region checks only its own
+     * part. Only a remote client needs the check: a store has authorized a request before it
+     * forwards it.
+     *
+     * @param key selects the store that checks the request
+     */
+    default <Q, R> CompletableFuture<?> authorize(
+            KvMethod<Q, R> method, Bytes key, Supplier<Q> request, Deadline deadline) {
+        return CompletableFuture.completedFuture(true);
+    }
 
     /**
      * Reads from the region that contains a key. Attempts may overlap and may see different region

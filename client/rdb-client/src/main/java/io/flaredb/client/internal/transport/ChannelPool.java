@@ -171,6 +171,11 @@ public final class ChannelPool implements AutoCloseable {
         return identity.current();
     }
 
+    /** Returns whether the connections use TLS, without which a store denies no key. */
+    public boolean hasTls() {
+        return identity.hasTls();
+    }
+
     /** Returns the batcher for small requests to a store. */
     public RequestBatcher batcher(HostAndPort address) {
         return connection(address).batcher();

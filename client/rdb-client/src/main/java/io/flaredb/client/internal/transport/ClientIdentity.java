@@ -111,6 +111,10 @@ public final class ClientIdentity {
         user.updateAndGet(bound -> bound.isEmpty() ? name : bound);
     }
 
+    boolean hasTls() {
+        return !(credentials instanceof InsecureChannelCredentials);
+    }
+
     ChannelCredentials credentials() {
         return credentials;
     }

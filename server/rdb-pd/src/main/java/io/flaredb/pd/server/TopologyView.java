@@ -1,0 +1,150 @@
+package io.flaredb.pd.server;
+
+import static io.flaredb.rpc.ByteStrings.toBytes;
+import static io.flaredb.rpc.ByteStrings.toProto;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.GetConfigResponse;
+import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.RegionSettings;
+import io.flaredb.proto.pd.TrafficSample;
+import io.flaredb.rpc.auth.BoundaryMask;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.auth.Privileges;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The routes, regions, request rates and settings as one caller may see them. Every response of the
+ * placement driver that has keys and is open to all users comes from here. See {@link
+ * BoundaryMask}.
+ */
+record TopologyView(PlacementDriver driver, Privileges caller) {
+
+    /** Returns the route that contains a key, which may be that of a gap. */
+    Optional<RegionRoute> route(Bytes key) {
+        BoundaryMask mask = caller.routingMask();
+        return driver.route(mask.roundDown(key))
+                .map(route ->
+                        shrink(route)
+                                .filter(shrunk -> rangeOf(shrunk).contains(key))
+                                .orElseGet(() -> gap(mask.gapAround(key), route)));
+    }
+
+    /** Any store can forward, so a gap borrows the peers of its left neighbor. */
+    private static RegionRoute gap(KeyRange range, RegionRoute neighbor) {
+        return RegionRoute.newBuilder()
+                .setRegion(
+                        Region.newBuilder()
+                                .setStartKey(toProto(range.startInclusive()))
+                                .setEndKey(toProto(range.endExclusive()))
+                                .setEpoch(BoundaryMask.GAP_EPOCH)
+                                .addAllPeers(neighbor.getRegion().getPeersList()))
+                .addAllStores(neighbor.getStoresList())
+                .build();
+    }
+
+    /** Returns the first routes that overlap a range, without the gaps. */
+    List<RegionRoute> routes(KeyRange range, int limit) {
+        BoundaryMask mask = caller.routingMask();
+        List<RegionRoute> routes = new ArrayList<>();
+        Bytes next = mask.roundDown(range.startInclusive());
+        do {
+            List<RegionRoute> found =
+                    driver.scanRegions(
+                            new KeyRange(next, range.endExclusive()), limit - routes.size());
+            found.stream()
+                    .flatMap(route -> shrink(route).stream())
+                    .filter(route -> !rangeOf(route).intersect(range).isEmpty())
+                    .forEach(routes::add);
+            next =
+                    found.isEmpty()
+                            ? Bytes.EMPTY
+                            : mask.roundUp(rangeOf(found.getLast()).endExclusive());
+        } while (!next.isEmpty() && routes.size() < limit);
+        return routes;
+    }
+
+    private Optional<RegionRoute> shrink(RegionRoute route) {
+        return caller.routingMask()
+                .shrink(route.getRegion())
+                .map(region -> route.toBuilder().setRegion(region).build());
+    }
+
+    /**
+     * Returns the first regions of a range, including those within gaps. Hidden boundaries are
+     * rounded up.
+     *
+     * @param startRegionId replaces the start of the range unless it is 0
+     */
+    List<RegionRoute> listing(KeyRange range, long startRegionId, int limit) {
+        BoundaryMask mask = caller.listingMask();
+        Bytes start =
+                startRegionId == 0
+                        ? mask.roundDown(range.startInclusive())
+                        : driver.startOfRegion(startRegionId).orElse(Bytes.EMPTY);
+        return driver
+                .scanRegions(new KeyRange(start, mask.roundUp(range.endExclusive())), limit)
+                .stream()
+                .map(this::roundUp)
+                .toList();
+    }
+
+    private RegionRoute roundUp(RegionRoute route) {
+        RegionRoute.Builder rounded = route.toBuilder();
+        rounded.getRegionBuilder()
+                .setStartKey(roundUp(route.getRegion().getStartKey()))
+                .setEndKey(roundUp(route.getRegion().getEndKey()));
+        return rounded.build();
+    }
+
+    List<TrafficSample> activity(long afterMs) {
+        return driver.activity(afterMs).stream().map(this::roundUp).toList();
+    }
+
+    private TrafficSample roundUp(TrafficSample sample) {
+        TrafficSample.Builder rounded = sample.toBuilder();
+        for (var range : rounded.getRangesBuilderList()) {
+            range.setStartKey(roundUp(range.getStartKey())).setEndKey(roundUp(range.getEndKey()));
+        }
+        return rounded.build();
+    }
+
+    private ByteString roundUp(ByteString boundary) {
+        return toProto(caller.listingMask().roundUp(toBytes(boundary)));
+    }
+
+    /** Omits the protected prefixes and initial split keys that the caller may not read. */
+    GetConfigResponse config() {
+        GetConfigResponse.Builder response = driver.scheduling().config().toBuilder();
+        keepReadable(response.getRegionSettingsBuilder());
+        var config = response.getConfigBuilder();
+        if (config.hasRegionSettings()) {
+            keepReadable(config.getRegionSettingsBuilder());
+        }
+        if (config.hasPendingBootstrap()) {
+            List<ByteString> keys = readable(config.getPendingBootstrap().getSplitKeysList());
+            config.getPendingBootstrapBuilder().clearSplitKeys().addAllSplitKeys(keys);
+        }
+        return response.build();
+    }
+
+    private void keepReadable(RegionSettings.Builder settings) {
+        List<ByteString> prefixes = readable(settings.getProtectedPrefixesList());
+        settings.clearProtectedPrefixes().addAllProtectedPrefixes(prefixes);
+    }
+
+    private List<ByteString> readable(List<ByteString> keys) {
+        return keys.stream().filter(key -> caller.allows(KeyAccess.READ, toBytes(key))).toList();
+    }
+
+    private static KeyRange rangeOf(RegionRoute route) {
+        return ClusterState.rangeOf(route.getRegion());
+    }
+}
