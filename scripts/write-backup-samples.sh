@@ -38,7 +38,6 @@ flaredb import <<END
 {"space":"cas","key":"large","value":"$(repeat x 17000)"}
 {"space":"cas","key_base64":"/wA=","value_base64":"AP8="}
 END
-flaredb cas put leased omitted --expect 0 --lease "$(flaredb lease grant --ttl 1h)"
 if flaredb config --help | grep protect-prefix >/dev/null; then
     flaredb config protect-prefix app/
 fi

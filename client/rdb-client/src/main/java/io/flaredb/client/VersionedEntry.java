@@ -9,7 +9,8 @@ import java.util.Optional;
  * A key of the CAS key space with its version and value.
  *
  * @param version unsigned, and 0 only for a transaction's own write
- * @param ttl the time that remained until the key's expiry when it was read, if it has a TTL
+ * @param ttl the time that remained until the key's expiry when it was read, if it has a TTL.
+ *     {@code Snapshot.scanWithLeaseTtls} also reports that of a lease.
  * @param lease the lease to which the key is attached, if any
  */
 public record VersionedEntry(

@@ -59,7 +59,6 @@ class BackupTest {
         source.cas().put(KEY, utf8("1"));
         source.cas().put(KEY, utf8("2"));
         source.cas().put(utf8("long"), KEY, Expiry.after(HOUR));
-        source.cas().put(utf8("leased"), KEY, Expiry.lease(source.leases().grantUnmanaged(HOUR)));
         source.cluster().protectPrefix(KEY);
         source.auth().createRole("app");
         source.auth().createUser("alice", "app");
@@ -70,7 +69,6 @@ class BackupTest {
         FlareDb target = open();
         assertThat(target.backups().restore(root.resolve("full")).backup()).isEqualTo(info);
 
-        assertThat(info.omittedLeasedKeys()).isEqualTo(1);
         assertThat(target.raw().scan(KeyRange.ALL, 10))
                 .isEqualTo(source.raw().scan(KeyRange.ALL, 10));
         assertThat(target.cas().get(KEY)).isEqualTo(source.cas().get(KEY));
@@ -83,6 +81,42 @@ class BackupTest {
                         assertThat(target.cas().scan(KeyRange.ALL, 10))
                                 .extracting(VersionedEntry::key)
                                 .containsExactly(KEY, utf8("long")));
+    }
+
+    @Test
+    void restoresLeasedKeysWithTheTimeLeftAtTheSnapshotButNoLockLeaderOrWaiter() throws Exception {
+        FlareDb source = open();
+        source.raw().put(KEY, KEY); // is copied before the first lease is read
+        LeaseId lease = source.leases().grantUnmanaged(HOUR);
+        source.cas().put(utf8("a"), KEY, Expiry.lease(lease));
+        source.cas().put(KEY, KEY);
+        source.cas().put(utf8("z"), KEY, Expiry.lease(lease));
+        var _ = source.recipes().lock("lock", HOUR).acquire();
+        var _ = source.recipes().async().lock("lock", HOUR).acquire();
+        var _ = source.recipes().election("leader", HOUR).campaign(KEY);
+        LeaseId ofLock = source.cas().get(utf8("lock")).orElseThrow().lease().orElseThrow();
+        source.cas().put(utf8("while locked"), KEY, Expiry.lease(ofLock));
+        await().until(() -> source.cas().count(KeyRange.ALL) == 7);
+        Duration left = source.leases().inspect(lease).orElseThrow().remaining();
+        BackupOptions revoking =
+                BackupOptions.DEFAULT.withProgress((_, copied, _) -> {
+                    if (copied == 1) {
+                        source.leases().revoke(lease);
+                    }
+                });
+        BackupInfo info = source.backups().create(root.resolve("full"), revoking);
+
+        FlareDb target = open();
+        target.backups().restore(root.resolve("full"));
+
+        List<VersionedEntry> restored = target.cas().scan(KeyRange.ALL, 10);
+        assertThat(restored)
+                .extracting(VersionedEntry::key)
+                .containsExactly(utf8("a"), KEY, utf8("z"));
+        assertThat(restored.getFirst().ttl().orElseThrow()).isBetween(HOUR.dividedBy(2), left);
+        assertThat(restored.getLast().ttl().orElseThrow()).isBetween(HOUR.dividedBy(2), left);
+        assertThat(info.casKeys()).isEqualTo(3);
+        assertThat(info.omittedLeasedKeys()).isEqualTo(4);
     }
 
     @Test

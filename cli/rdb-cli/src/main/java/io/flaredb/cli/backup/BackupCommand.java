@@ -64,7 +64,7 @@ public final class BackupCommand extends CommandGroup {
             name = "create",
             description = "Write a consistent backup while the cluster serves.",
             footer =
-                    "%nThe backup has the raw and CAS keys with versions and TTLs, all etcd key spaces, and the users, roles and token hashes. It omits the leases of CAS keys, and the keys that are attached to them. The timeout applies to each request; its default is 30s.")
+                    "%nThe backup has the raw and CAS keys with versions and TTLs, all etcd key spaces, and the users, roles and token hashes. A key with a lease gets the lease's remaining time as its TTL. Locks and elections are omitted. The timeout applies to each request; its default is 30s.")
     static final class Create extends BulkCommand {
         @Parameters(
                 paramLabel = "LOCATION",
@@ -102,7 +102,9 @@ public final class BackupCommand extends CommandGroup {
                 output.line(
                         "created %s; wrote %s"
                                 .formatted(summary(info), Table.size(info.storedBytes())));
-                reportOmittedKeys(info, output);
+                if (info.omittedLeasedKeys() > 0) {
+                    output.line("keys of locks and elections omitted: " + info.omittedLeasedKeys());
+                }
             }
             return ExitCode.OK;
         }
@@ -210,6 +212,7 @@ public final class BackupCommand extends CommandGroup {
         @Override
         void print(BackupInfo info, Output output) {
             output.line("verified " + summary(info));
+            reportOmittedKeys(info, output);
         }
     }
 
@@ -229,9 +232,10 @@ public final class BackupCommand extends CommandGroup {
             output.line("created    " + info.created());
             output.line("timestamp  " + Long.toUnsignedString(info.timestamp()));
             output.line("base       " + info.base().orElse("none"));
-            output.line(
-                    "keys       %d raw, %d CAS, %d omitted with their leases"
-                            .formatted(info.rawKeys(), info.casKeys(), info.omittedLeasedKeys()));
+            output.line("keys       %d raw, %d CAS".formatted(info.rawKeys(), info.casKeys()));
+            if (info.omittedLeasedKeys() > 0) {
+                output.line("omitted    " + omittedKeys(info));
+            }
             for (BackupInfo.ExtensionKeySpace each : info.extensions()) {
                 output.line(
                         "%-10s %s, %s"
@@ -262,9 +266,13 @@ public final class BackupCommand extends CommandGroup {
 
     private static void reportOmittedKeys(BackupInfo info, Output output) {
         if (info.omittedLeasedKeys() > 0) {
-            output.line(
-                    "keys omitted because they were attached to leases: "
-                            + info.omittedLeasedKeys());
+            output.line("keys omitted: " + omittedKeys(info));
         }
+    }
+
+    /** A manifest does not name the release that wrote it. */
+    private static String omittedKeys(BackupInfo info) {
+        return info.omittedLeasedKeys()
+                + " of locks and elections (of any lease, if an earlier release wrote the backup)";
     }
 }

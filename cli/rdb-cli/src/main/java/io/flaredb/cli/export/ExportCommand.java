@@ -13,7 +13,9 @@ import io.flaredb.cli.output.ProgressBar;
 import io.flaredb.cli.output.StdoutWriter;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import java.io.BufferedOutputStream;
@@ -38,7 +40,8 @@ import picocli.CommandLine.Parameters;
         name = "export",
         description = "Print raw and CAS keys from one snapshot as JSON Lines.",
         footer = {
-            "%nWithout a range, all raw and CAS keys are exported. Keys that belong to a lease are skipped.",
+            "%nWithout a range, all raw and CAS keys are exported, except those of locks and elections.",
+            "A key with a lease gets the lease's remaining time as its TTL.",
             "etcd key spaces are omitted; use 'etcdctl snapshot save' or 'flaredb backup'.",
             "%nExample: copy a prefix to another cluster",
             "  flaredb export --prefix app/ | flaredb import --endpoints other:2379"
@@ -78,7 +81,7 @@ public final class ExportCommand extends ClientCommand {
             throw new CommandException(ExitCode.FAILED, "cannot write " + file + ": " + e);
         }
         if (skipped > 0) {
-            output.diagnostic("keys skipped because they belong to a lease: " + skipped);
+            output.diagnostic("keys of locks and elections omitted: " + skipped);
         }
         if (!keySpaces.isEmpty()) {
             output.diagnostic(
@@ -115,12 +118,38 @@ public final class ExportCommand extends ClientCommand {
             return;
         }
         OutputStream out = new BufferedOutputStream(destination, 64 * 1024);
-        try (Snapshot snapshot = db.snapshot(range);
-                ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
-                ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
+        exportFromSnapshot(db, range, range, out);
+        out.flush();
+    }
+
+    /** A lease can be in any region, so a range with leased keys needs a snapshot of all keys. */
+    private void exportFromSnapshot(FlareDb db, KeyRange scope, KeyRange range, OutputStream out)
+            throws IOException {
+        try (Snapshot snapshot = db.snapshot(scope);
+                ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
             // A slow consumer blocks this thread. If all renewals fail, the next read reports it.
             timer.scheduleWithFixedDelay(
                     snapshot::renewAsync, RENEWAL_SECONDS, RENEWAL_SECONDS, TimeUnit.SECONDS);
+            if (scope.equals(KeyRange.ALL) || !needsLeases(snapshot, range)) {
+                writeEntries(snapshot, range, out);
+                return;
+            }
+        }
+        exportFromSnapshot(db, KeyRange.ALL, range, out);
+    }
+
+    private static boolean needsLeases(Snapshot snapshot, KeyRange range) {
+        for (VersionedEntry entry : snapshot.scan(range, ScanOptions.DEFAULT.withKeysOnly(true))) {
+            if (entry.lease().filter(lease -> !lease.isOfLock()).isPresent()) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void writeEntries(Snapshot snapshot, KeyRange range, OutputStream out)
+            throws IOException {
+        try (ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
             // The bar would garble entries that are printed to the same terminal.
             boolean showsBar =
                     bar.isOnTerminal() && !(file.equals("-") && ProgressBar.isStdoutTerminal());
@@ -130,16 +159,15 @@ public final class ExportCommand extends ClientCommand {
                 write(new ExportEntry(false, entry.key(), entry.value(), Optional.empty()), out);
                 progress.run();
             }
-            for (VersionedEntry entry : snapshot.scan(range)) {
-                if (entry.lease().isPresent()) {
-                    skipped++; // without its lease, a lock would be held forever
+            for (VersionedEntry entry : snapshot.scanWithLeaseTtls(range)) {
+                if (entry.lease().filter(LeaseId::isOfLock).isPresent()) {
+                    skipped++;
                 } else {
                     write(new ExportEntry(true, entry.key(), entry.value(), entry.ttl()), out);
                 }
                 progress.run();
             }
         }
-        out.flush();
     }
 
     private void write(ExportEntry entry, OutputStream out) throws IOException {

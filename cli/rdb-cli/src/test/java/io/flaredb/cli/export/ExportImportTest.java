@@ -24,6 +24,7 @@ import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
@@ -73,19 +74,10 @@ class ExportImportTest {
     }
 
     @Test
-    void exportsAPrefixAsTextOrBase64AndSkipsLeasedKeys() {
+    void exportsAPrefixAsTextOrBase64() {
         db.raw().put(utf8("a/1"), utf8("grüß <\"x\">\n"));
         db.cas().put(utf8("a/\0"), Bytes.wrap(new byte[] {-1}));
         db.cas().put(utf8("b"), utf8("other"));
-        run(
-                "",
-                "cas",
-                "put",
-                "a/lock",
-                "x",
-                "--expect=0",
-                "--lease",
-                run("", "lease", "grant", "--ttl=1h").out().strip());
         CliRun run = run("", "export", "--prefix=a/");
         assertThat(run.out())
                 .isEqualTo(
@@ -93,7 +85,38 @@ class ExportImportTest {
                         {"space":"raw","key":"a/1","value":"grüß <\\"x\\">\\n"}
                         {"space":"cas","key_base64":"YS8A","value_base64":"/w=="}
                         """);
-        assertThat(run.err()).contains("belong to a lease: 1");
+    }
+
+    /** The keys need two lookups, and the IDs of their leases are outside the prefix. */
+    @Test
+    void exportsLeasedKeysWithTheTimeThatTheirLeaseHasLeftButNoLock() throws Exception {
+        Duration hour = Duration.ofHours(1);
+        List<Expiry> expiries =
+                List.of(
+                        Expiry.lease(db.leases().grantUnmanaged(hour)),
+                        Expiry.none(),
+                        Expiry.lease(db.leases().grantUnmanaged(hour.multipliedBy(3))));
+        Bytes value = utf8("x".repeat(200_000));
+        for (int i = 0; i < 9; i++) {
+            db.cas().put(utf8("app/" + i), value, expiries.get(i % 3));
+        }
+        CliRun run;
+        try (var _ = db.recipes().lock("app/5/lock").acquire()) {
+            run = run("", "export", "--prefix=app/");
+        }
+
+        List<ExportEntry> entries =
+                run.out().lines().map(line -> ExportEntry.parse(line.getBytes(UTF_8))).toList();
+        assertThat(entries)
+                .extracting(ExportEntry::key)
+                .isEqualTo(IntStream.range(0, 9).mapToObj(i -> utf8("app/" + i)).toList());
+        assertThat(entries.get(0).ttl().orElseThrow()).isBetween(hour.dividedBy(2), hour);
+        assertThat(entries.get(1).ttl()).isEmpty();
+        assertThat(entries.get(2).ttl().orElseThrow()).isGreaterThan(hour);
+        for (int i = 3; i < 9; i++) {
+            assertThat(entries.get(i).ttl()).isEqualTo(entries.get(i % 3).ttl());
+        }
+        assertThat(run.err()).contains("keys of locks and elections omitted: 1");
     }
 
     @Test

@@ -14,8 +14,8 @@ import java.util.Optional;
  * @param timestamp the timestamp of the snapshot, unsigned
  * @param created the start of the backup, by the cluster's clock
  * @param base the directory or URL at which an incremental backup expects its base
- * @param omittedLeasedKeys the number of keys that were omitted because they were attached to
- *     leases
+ * @param omittedLeasedKeys the number of keys that were omitted because they were attached to the
+ *     leases of locks and elections. Earlier releases omitted the keys of all leases.
  * @param extensions the key spaces of extensions, such as etcd key spaces
  * @param dataBytes the size of all keys and values, including those of extensions
  * @param storedBytes the compressed size of the data files, excluding those of the base

@@ -5,7 +5,8 @@ import java.nio.file.Path;
 /**
  * Creates and restores backups. A backup is a set of files in a {@link BackupStorage} with both key
  * spaces at one timestamp, and the users, roles and token hashes. CAS keys keep their versions and
- * remaining TTLs. Leases and the keys that are attached to them are omitted. {@link BackupFiles}
+ * remaining TTLs. A key that is attached to a lease gets the lease's remaining time as its TTL. The
+ * keys of locks and elections are omitted, so none is held after a restore. {@link BackupFiles}
  * reads a backup without a cluster.
  *
  * <p>With TLS, the caller must be a cluster administrator. The methods block, and use bounded

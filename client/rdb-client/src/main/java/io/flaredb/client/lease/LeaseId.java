@@ -2,6 +2,7 @@ package io.flaredb.client.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.internal.LockLeaseIds;
 import java.util.HexFormat;
 
 /**
@@ -34,6 +35,14 @@ public record LeaseId(Bytes bytes) {
                     "'" + text + "' is not a lease ID; it must be 32 hexadecimal digits");
         }
         return new LeaseId(Bytes.wrap(HexFormat.of().parseHex(text)));
+    }
+
+    /**
+     * Returns whether the lease belongs to a holder or a waiter of a lock or an election. Backups
+     * omit the keys of such a lease.
+     */
+    public boolean isOfLock() {
+        return LockLeaseIds.isMarked(bytes);
     }
 
     /** Returns the ID as 32 hexadecimal digits. */

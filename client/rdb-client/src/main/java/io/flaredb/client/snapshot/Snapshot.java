@@ -1,6 +1,7 @@
 package io.flaredb.client.snapshot;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -41,6 +42,18 @@ public interface Snapshot extends SnapshotReader<VersionedValue, VersionedEntry>
 
     /** Returns the raw keys at the same timestamp. */
     SnapshotReader<Bytes, KeyValue> raw();
+
+    /**
+     * Returns the CAS entries of a range for a copy that has no leases. Unlike in {@link
+     * #scan(KeyRange)}, an entry with a lease also has a TTL: the time that the lease had left at
+     * the timestamp, or zero if it had ended. The entries of {@linkplain
+     * io.flaredb.client.lease.LeaseId#isOfLock locks} have no TTL, and must not be copied.
+     *
+     * <p>A lease can be in any region, so reading one needs a snapshot of all keys. The iterator
+     * otherwise throws {@link io.flaredb.client.InvalidRequestException}. It throws {@link
+     * io.flaredb.client.AccessDeniedException} if the caller may not inspect a lease.
+     */
+    Iterable<VersionedEntry> scanWithLeaseTtls(KeyRange range);
 
     /**
      * Restarts the lifetime, up to {@link #MAX_AGE}. Reads do not renew a snapshot. A renewal does

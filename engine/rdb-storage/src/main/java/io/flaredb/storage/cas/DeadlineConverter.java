@@ -5,6 +5,7 @@ import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.meta.DeadlineOffsets;
 import java.nio.ByteBuffer;
+import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -84,12 +85,20 @@ public final class DeadlineConverter {
                         entry.key(), entry.version(), entry.value(), expiry(entry.key(), expiry));
     }
 
-    /**
-     * Converts an encoded lease, whose second u64 is its deadline. A corrupt one is left for its
-     * decoder to report.
-     */
+    /** Converts the deadline of an encoded lease. */
     public Bytes lease(Bytes leaseId, Bytes lease) {
-        if (offsets.isEmpty() || lease.size() < LEASE_DEADLINE_POSITION + Long.BYTES) {
+        return offsets.isEmpty()
+                ? lease
+                : mapLeaseDeadline(
+                        lease, millis -> shift(offsets.at(leaseId).leaseMillis(), millis));
+    }
+
+    /**
+     * Replaces the deadline of an encoded lease, which is its second u64. A corrupt lease is left
+     * for its decoder to report.
+     */
+    public static Bytes mapLeaseDeadline(Bytes lease, LongUnaryOperator mapper) {
+        if (lease.size() < LEASE_DEADLINE_POSITION + Long.BYTES) {
             return lease;
         }
         ByteBuffer copy = ByteBuffer.wrap(lease.unsafeArray().clone());
@@ -97,9 +106,6 @@ public final class DeadlineConverter {
         return millis < 0
                 ? lease
                 : Bytes.wrap(
-                        copy.putLong(
-                                        LEASE_DEADLINE_POSITION,
-                                        shift(offsets.at(leaseId).leaseMillis(), millis))
-                                .array());
+                        copy.putLong(LEASE_DEADLINE_POSITION, mapper.applyAsLong(millis)).array());
     }
 }

@@ -20,6 +20,8 @@ public interface KvView {
 
     @Nullable CasValue getVersioned(Bytes key);
 
+    @Nullable Bytes getLease(Bytes leaseId);
+
     BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes);
 
     BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes);

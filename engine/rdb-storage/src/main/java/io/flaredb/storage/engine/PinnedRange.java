@@ -8,6 +8,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.Iterator;
 import java.util.List;
@@ -125,6 +126,16 @@ public final class PinnedRange implements KvView, AutoCloseable {
         return found == null
                 ? null
                 : new CasValue(found.version(), found.value(), part.remaining(found.expiry()));
+    }
+
+    @Override
+    public @Nullable Bytes getLease(Bytes leaseId) {
+        Part part = partOf(leaseId);
+        Bytes found = part.view().getLease(leaseId);
+        return found == null
+                ? null
+                : DeadlineConverter.mapLeaseDeadline(
+                        found, millis -> Math.max(0, millis - part.timeMillis()));
     }
 
     @Override

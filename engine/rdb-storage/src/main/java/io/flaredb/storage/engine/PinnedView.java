@@ -69,6 +69,12 @@ public final class PinnedView extends AbstractKvView implements AutoCloseable {
         return stored == null ? null : toRegionTime.value(key, CasRecord.decode(key, stored));
     }
 
+    @Override
+    public @Nullable Bytes getLease(Bytes leaseId) {
+        byte[] stored = stored(ColumnFamily.LEASES, leaseId);
+        return stored == null ? null : toRegionTime.lease(leaseId, Bytes.wrap(stored));
+    }
+
     /** Returns a reader of the extensions' entries in this view. */
     public ExtensionReader extensions() {
         return new ExtensionReader() {

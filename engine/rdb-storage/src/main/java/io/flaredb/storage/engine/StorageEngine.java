@@ -418,6 +418,7 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
     }
 
     /** Returns the stored form of a lease, or null if there is none. */
+    @Override
     public @Nullable Bytes getLease(Bytes leaseId) {
         Bytes stored = reader.getLease(leaseId);
         return stored == null ? null : toRegionTime().lease(leaseId, stored);

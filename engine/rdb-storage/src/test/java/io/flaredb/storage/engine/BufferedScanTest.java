@@ -79,6 +79,11 @@ final class BufferedScanTest {
                     public @Nullable CasValue getVersioned(Bytes key) {
                         return stored.getVersioned(key);
                     }
+
+                    @Override
+                    public @Nullable Bytes getLease(Bytes leaseId) {
+                        return stored.getLease(leaseId);
+                    }
                 };
     }
 

@@ -22,7 +22,6 @@ public final class LockSearch {
     private static final int MAX_BYTES = 4 << 20;
     private static final int MAX_LOCKS = 50;
     private static final int MAX_LISTED_WAITERS = 10;
-    private static final Pattern LOCK_LEASE = Pattern.compile("(?s).{4}lock.{8}");
     private static final Pattern LOCK_VALUE = Pattern.compile("lock [0-9a-f-]{36} (.+)");
     private static final Pattern WAITER_KEY =
             Pattern.compile("(?s)(.+)\0waiter/[0-9a-f]{16}-[0-9a-f]{32}");
@@ -84,7 +83,7 @@ public final class LockSearch {
                         isLock ? value.slice(lockValue.start(1)) : value, lease, entry.version());
         if (awaited != null) {
             addWaiter(awaited, participant);
-        } else if (LOCK_LEASE.matcher(latin1(lease.bytes())).matches()) {
+        } else if (lease.isOfLock()) {
             locks.add(new FoundLock(entry.key(), participant, List.of(), 0));
         }
     }

@@ -275,7 +275,7 @@ public final class ResponseMapper {
     }
 
     /** Converts a lease, which is null if it has ended. */
-    public static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, RegionClock clock) {
+    public static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, long nowMillis) {
         return lease == null
                 ? LeaseStatus.getDefaultInstance()
                 : LeaseStatus.newBuilder()
@@ -283,7 +283,7 @@ public final class ResponseMapper {
                         .setRemainingMs(
                                 Math.min(
                                         lease.ttlMillis(),
-                                        lease.deadline().remainingMillis(clock.nowMillis())))
+                                        lease.deadline().remainingMillis(nowMillis)))
                         .setOwner(lease.owner())
                         .build();
     }
@@ -297,7 +297,7 @@ public final class ResponseMapper {
             if (owner == null || owner.equals(lease.owner())) {
                 response.addLeasesBuilder()
                         .setLeaseId(toProto(entry.key()))
-                        .setStatus(leaseStatus(lease, clock));
+                        .setStatus(leaseStatus(lease, clock.nowMillis()));
             }
         }
         if (page.resumeKey() != null) {

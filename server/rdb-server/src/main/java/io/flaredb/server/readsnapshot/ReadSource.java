@@ -28,6 +28,7 @@ public record ReadSource(StorageEngine engine) {
                     KvMethod.CAS_BATCH_GET,
                     KvMethod.CAS_SCAN,
                     KvMethod.CAS_COUNT,
+                    KvMethod.LEASE_GET,
                     KvMethod.EXPORT_EXTENSIONS);
 
     /**

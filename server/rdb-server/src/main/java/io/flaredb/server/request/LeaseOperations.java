@@ -30,10 +30,12 @@ import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.readsnapshot.ReadSource;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -126,22 +128,25 @@ record LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonit
     private KvOperation<LeaseGetResponse> get(LeaseGetRequest request, CallerIdentity caller) {
         List<Bytes> leaseIds = leaseIds(request.getLeaseIdsList());
         String requester = requester(KvMethod.LEASE_GET, caller);
-        return new KvOperation.Read<>(
-                scopeOf(leaseIds),
-                ID_HEAP_BYTES * leaseIds.size(),
-                null,
-                region -> {
+        Function<ReadSource.View, LeaseGetResponse> query =
+                view -> {
                     var response = LeaseGetResponse.newBuilder();
                     for (Bytes leaseId : leaseIds) {
-                        Bytes stored = engine.getLease(leaseId);
+                        Bytes stored = view.data().getLease(leaseId);
                         LeaseRecord lease = stored == null ? null : LeaseRecord.decode(stored);
                         if (lease != null && !lease.isAccessibleTo(requester)) {
                             throw authorizer.denyLease(KvMethod.LEASE_GET.name(), caller, leaseId);
                         }
-                        response.addLeases(ResponseMapper.leaseStatus(lease, region.clock()));
+                        response.addLeases(
+                                ResponseMapper.leaseStatus(lease, view.timeMillis().getAsLong()));
                     }
                     return response.build();
-                });
+                };
+        return new KvOperation.Read<>(
+                scopeOf(leaseIds),
+                ID_HEAP_BYTES * leaseIds.size(),
+                null,
+                new ReadSource(engine).bind(request.getContext(), query));
     }
 
     /** Only for administrators, because a resume key is the ID of any user's lease. */

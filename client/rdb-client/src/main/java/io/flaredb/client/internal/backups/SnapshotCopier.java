@@ -9,6 +9,7 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.kv.BackupEntry;
@@ -76,8 +77,8 @@ final class SnapshotCopier {
             add(entryOf(entry.key(), entry.value()).build());
             onRead(entry.key().size() + entry.value().size());
         }
-        for (VersionedEntry entry : snapshot.scan(KeyRange.ALL)) {
-            if (entry.lease().isPresent()) {
+        for (VersionedEntry entry : snapshot.scanWithLeaseTtls(KeyRange.ALL)) {
+            if (entry.lease().filter(LeaseId::isOfLock).isPresent()) {
                 manifest.setLeasedKeys(manifest.getLeasedKeys() + 1);
             } else {
                 add(

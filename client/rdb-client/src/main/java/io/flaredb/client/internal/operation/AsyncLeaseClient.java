@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.LockLeaseIds;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -47,33 +48,39 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
 
     @Override
     public CompletableFuture<Lease> grant(Duration ttl) {
-        return grant(ttl, Bytes.EMPTY);
+        return grant(ttl, /* isForLock= */ false);
     }
 
-    /** Grants a lease whose ID has a tag in place of the last of its random bytes. */
-    public CompletableFuture<Lease> grant(Duration ttl, Bytes tag) {
+    /** Grants a lease whose ID has the mark of {@link LockLeaseIds}. */
+    public CompletableFuture<Lease> grantForLock(Duration ttl) {
+        return grant(ttl, /* isForLock= */ true);
+    }
+
+    private CompletableFuture<Lease> grant(Duration ttl, boolean isForLock) {
         return runner.startResource(
                 "lease_grant",
                 Lease::abandon,
                 deadline -> {
                     long sentAt = renewer.now();
                     Duration rounded = Duration.ofMillis(ExpiryMapper.toMillis(ttl));
-                    return sendGrant(ttl, tag, deadline)
+                    return sendGrant(ttl, isForLock, deadline)
                             .thenCompose(id -> manage(id, rounded, sentAt, deadline));
                 });
     }
 
     @Override
     public CompletableFuture<LeaseId> grantUnmanaged(Duration ttl) {
-        return runner.start("lease_grant", deadline -> sendGrant(ttl, Bytes.EMPTY, deadline));
+        return runner.start(
+                "lease_grant", deadline -> sendGrant(ttl, /* isForLock= */ false, deadline));
     }
 
-    private CompletableFuture<LeaseId> sendGrant(Duration ttl, Bytes tag, Deadline deadline) {
+    private CompletableFuture<LeaseId> sendGrant(
+            Duration ttl, boolean isForLock, Deadline deadline) {
         long ttlMs = ExpiryMapper.toMillis(ttl);
         ArgumentValidator.checkLeaseTtl(ttlMs);
-        byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES - tag.size()];
+        byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES];
         RANDOM.nextBytes(bytes);
-        Bytes prefix = Bytes.wrap(bytes).concat(tag);
+        Bytes prefix = LockLeaseIds.prefixOf(bytes, isForLock);
         return new LeaseRequests(kv, deadline)
                 .grant(prefix, ttlMs)
                 .thenApply(AsyncLeaseClient::toLeaseId);

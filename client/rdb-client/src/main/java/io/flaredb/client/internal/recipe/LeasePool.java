@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.recipe;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
@@ -25,9 +24,6 @@ import java.util.concurrent.TimeUnit;
  * it affects no other lock.
  */
 final class LeasePool {
-    /** Lets the console tell the key of an election, whose value is arbitrary, from other keys. */
-    private static final Bytes ID_TAG = Bytes.utf8("lock");
-
     private static final int MAX_IDLE = 256;
     private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(5);
     private static final long REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -102,7 +98,7 @@ final class LeasePool {
                 return CompletableFuture.completedFuture(candidate);
             }
         }
-        return leases.grant(ttl, ID_TAG)
+        return leases.grantForLock(ttl)
                 .thenApply(lease -> {
                     PooledLease pooled = new PooledLease(lease, ttl, keys);
                     lease.onLost((NonBlockingCallback) () -> pooled.onLost.run());

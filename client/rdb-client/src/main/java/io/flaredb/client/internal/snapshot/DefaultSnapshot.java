@@ -25,6 +25,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
         implements Snapshot {
     private final SnapshotClient client;
+    private final PinnedSender pinned;
     private final KeyRange range;
     private final SnapshotUpdateRequest handle;
     private final long timestamp;
@@ -34,6 +35,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
     DefaultSnapshot(SnapshotClient client, PinnedSender pinned, long handleId) {
         super(client, pinned, client.casOver());
         this.client = client;
+        this.pinned = pinned;
         this.range = pinned.range();
         this.timestamp = pinned.timestamp();
         this.closed = pinned.closed();
@@ -55,6 +57,12 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
     @Override
     public SnapshotReader<Bytes, KeyValue> raw() {
         return raw;
+    }
+
+    @Override
+    public Iterable<VersionedEntry> scanWithLeaseTtls(KeyRange keys) {
+        Iterable<VersionedEntry> entries = scan(keys);
+        return () -> new LeaseTtlIterator(entries.iterator(), pinned, client.direct());
     }
 
     @Override

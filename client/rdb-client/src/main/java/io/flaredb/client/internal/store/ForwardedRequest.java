@@ -10,8 +10,8 @@ import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.LockLeaseIds;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
@@ -160,7 +160,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
         long seed =
                 id.equals(RequestId.getDefaultInstance()) ? RANDOM.nextLong() : id.getClientId();
         HashCode hash = Hashing.sha256().newHasher().putLong(seed).putLong(id.getSequence()).hash();
-        return Bytes.wrap(hash.asBytes()).slice(0, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
+        return LockLeaseIds.prefixOf(hash.asBytes(), /* isForLock= */ false);
     }
 
     private static Bytes keyOf(Object request) {
