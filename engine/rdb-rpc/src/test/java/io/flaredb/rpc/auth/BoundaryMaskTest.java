@@ -57,15 +57,14 @@ class BoundaryMaskTest {
         assertThat(KEYS)
                 .filteredOn(key -> !MASK.isVisible(key))
                 .isNotEmpty()
-                .allSatisfy(boundary ->
-                        assertThat(MASK.gapAround(boundary))
-                                .matches(gap -> gap.contains(boundary))
-                                .isEqualTo(
-                                        new KeyRange(
-                                                MASK.shrink(new KeyRange(Bytes.EMPTY, boundary))
-                                                        .endExclusive(),
-                                                MASK.shrink(new KeyRange(boundary, Bytes.EMPTY))
-                                                        .startInclusive())));
+                .allSatisfy(boundary -> {
+                    KeyRange left = MASK.shrink(new KeyRange(Bytes.EMPTY, boundary));
+                    KeyRange right = MASK.shrink(new KeyRange(boundary, Bytes.EMPTY));
+                    KeyRange gap = MASK.gapAround(boundary);
+                    assertThat(gap.contains(boundary)).isTrue();
+                    assertThat(gap.startInclusive()).isEqualTo(left.endExclusive());
+                    assertThat(gap.endExclusive()).isEqualTo(right.startInclusive());
+                });
     }
 
     @Test
