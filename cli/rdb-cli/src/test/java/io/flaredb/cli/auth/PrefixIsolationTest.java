@@ -2,6 +2,7 @@ package io.flaredb.cli.auth;
 
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.flaredb.bytes.Bytes.utf8;
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -60,6 +61,7 @@ class PrefixIsolationTest {
     private static final String OWN = "app/customers/m";
     private static final String ADA = "other/ada@example.com/1";
     private static final String ADELE = "other/adele@example.com/1";
+    private static final String HIDDEN = "\u00ff\u00ff"; // in ISO 8859-1
     private static final String GRACE = "other/grace@example.com/1";
 
     private final List<AutoCloseable> opened = new ArrayList<>();
@@ -117,9 +119,9 @@ class PrefixIsolationTest {
     @Test
     void listingHasEveryRegionButOnlyReadableBoundaries() {
         assertThat(starts(root)).containsExactly("", OWN, ADA, ADELE, GRACE);
-        assertThat(starts(app)).containsExactly("", OWN, "other/ae", "other/ae", "other/gs");
+        assertThat(starts(app)).containsExactly("", OWN, HIDDEN, HIDDEN, HIDDEN);
         assertThat(starts(user("writer", Permission.WRITE)))
-                .containsExactly("", "app/cusu", "other/ae", "other/ae", "other/gs");
+                .containsExactly("", HIDDEN, HIDDEN, HIDDEN, HIDDEN);
         assertThat(app.cluster().health().regions()).hasSize(5);
     }
 
@@ -152,7 +154,8 @@ class PrefixIsolationTest {
                             sample.getRangesList().stream()
                                     .anyMatch(range ->
                                             range.getStartKey()
-                                                    .startsWith(copyFromUtf8("other/"))));
+                                                    .toString(ISO_8859_1)
+                                                    .equals(HIDDEN)));
         });
 
         assertThat(
@@ -290,7 +293,8 @@ class PrefixIsolationTest {
 
     private static List<String> starts(FlareDb db) {
         return db.cluster().regions().stream()
-                .map(region -> region.range().startInclusive().utf8())
+                .map(region ->
+                        new String(region.range().startInclusive().toByteArray(), ISO_8859_1))
                 .toList();
     }
 

@@ -17,8 +17,9 @@ import java.util.Optional;
  * Hides the region boundaries that are keys of other users. Immutable.
  *
  * <p>A value is <i>visible</i> if it lies in one of the caller's prefixes or ends one, or if it is
- * no longer than the prefix of a lease ID, by which any user must be able to route. The caller
- * learns how a boundary orders among the visible values, and nothing else.
+ * empty. In routes, so is any value that is no longer than the prefix of a lease ID, by which every
+ * user must be able to route. The caller learns how a boundary orders among the visible values, and
+ * nothing else.
  *
  * <p>The routes on both sides of a hidden boundary shrink to their visible values. The <i>gap</i>
  * between them has a route without a region, so a store forwards its requests:
@@ -35,15 +36,23 @@ public final class BoundaryMask {
     /** The epoch of a gap. Version 0 lets every region replace the gap in a client's cache. */
     public static final RegionEpoch GAP_EPOCH = RegionEpoch.newBuilder().setConfVersion(-1).build();
 
-    private static final int VISIBLE_BYTES = ExpiryLimits.LEASE_ID_PREFIX_BYTES;
-
     /** Visible, so that every key can be rounded up. */
     private static final Bytes LAST_KEY = lastKey();
 
     private final PrefixSet prefixes;
+    private final int visibleBytes;
 
-    BoundaryMask(PrefixSet prefixes) {
+    private BoundaryMask(PrefixSet prefixes, int visibleBytes) {
         this.prefixes = prefixes;
+        this.visibleBytes = visibleBytes;
+    }
+
+    static BoundaryMask ofRoutes(PrefixSet accessible) {
+        return new BoundaryMask(accessible, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
+    }
+
+    static BoundaryMask ofListings(PrefixSet readable) {
+        return new BoundaryMask(readable, 0);
     }
 
     private static Bytes lastKey() {
@@ -59,12 +68,12 @@ public final class BoundaryMask {
     /** Returns the greatest visible value that is not above a key. */
     public Bytes roundDown(Bytes key) {
         KeyRange below = prefixes.floor(key);
-        if (key.size() <= VISIBLE_BYTES
+        if (key.size() <= visibleBytes
                 || key.compareTo(LAST_KEY) >= 0
                 || (below != null && below.contains(key))) {
             return key;
         }
-        Bytes truncated = key.slice(0, VISIBLE_BYTES);
+        Bytes truncated = key.slice(0, visibleBytes);
         return below == null ? truncated : Comparators.max(truncated, below.endExclusive());
     }
 
@@ -73,10 +82,16 @@ public final class BoundaryMask {
         if (isVisible(key)) {
             return key;
         }
-        Bytes next = KeyRange.startingWith(key.slice(0, VISIBLE_BYTES)).endExclusive();
+        Bytes next = KeyRange.startingWith(key.slice(0, visibleBytes)).endExclusive();
         Bytes rounded = next.isEmpty() ? LAST_KEY : next;
         KeyRange above = prefixes.higher(key);
         return above == null ? rounded : Comparators.min(rounded, above.startInclusive());
+    }
+
+    /** Like {@link #roundUp}, but abbreviates the last key. The result is only for display. */
+    public Bytes display(Bytes key) {
+        Bytes rounded = roundUp(key);
+        return rounded.equals(LAST_KEY) && !key.equals(LAST_KEY) ? rounded.slice(0, 2) : rounded;
     }
 
     /** Returns the gap in which a hidden key lies if a boundary is near it. */

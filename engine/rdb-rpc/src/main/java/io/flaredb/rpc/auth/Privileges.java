@@ -29,7 +29,7 @@ public final class Privileges {
     Privileges(List<Grant> grants) {
         readable = keysWith(Permission.PERMISSION_READ, grants);
         writable = keysWith(Permission.PERMISSION_WRITE, grants);
-        routingMask = new BoundaryMask(keysOf(grants.stream()));
+        routingMask = BoundaryMask.ofRoutes(keysOf(grants.stream()));
         clusterAdmin =
                 grants.stream().anyMatch(grant -> isAdmin(grant) && grant.getPrefix().isEmpty());
     }
@@ -80,6 +80,6 @@ public final class Privileges {
 
     /** Returns the mask for listings, which also hides the keys that the user may only write. */
     public BoundaryMask listingMask() {
-        return new BoundaryMask(readable);
+        return BoundaryMask.ofListings(readable);
     }
 }

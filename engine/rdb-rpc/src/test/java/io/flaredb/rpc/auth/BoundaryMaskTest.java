@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 class BoundaryMaskTest {
     private static final BoundaryMask MASK =
-            new BoundaryMask(new PrefixSet(List.of(utf8("app/"), utf8("tenants/grace/"))));
+            BoundaryMask.ofRoutes(new PrefixSet(List.of(utf8("app/"), utf8("tenants/grace/"))));
     private static final List<Bytes> KEYS =
             Stream.concat(
                             Stream.of(

@@ -117,7 +117,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
     }
 
     private ByteString roundUp(ByteString boundary) {
-        return toProto(caller.listingMask().roundUp(toBytes(boundary)));
+        return toProto(caller.listingMask().display(toBytes(boundary)));
     }
 
     /** Omits the protected prefixes and initial split keys that the caller may not read. */

@@ -123,10 +123,11 @@ public final class ReplicaDispute {
 
     /** Returns the stores of the peers that differ or are suspected to. */
     public synchronized List<Long> opposingStoreIds() {
+        Set<Long> opposing = Set.copyOf(opposingStoreIds);
         return replica.descriptor().getPeersList().stream()
                 .filter(peer -> !peer.equals(replica.self()))
                 .map(Peer::getStoreId)
-                .filter(opposingStoreIds::contains)
+                .filter(opposing::contains)
                 .toList();
     }
 
