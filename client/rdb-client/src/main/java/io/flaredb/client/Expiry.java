@@ -8,9 +8,9 @@ import java.util.Objects;
  * Specifies when the CAS key that a write changes is deleted. A key has a TTL, a lease or neither.
  * A write that has a conflict does not change the expiry.
  *
- * <p>A key is never deleted early. It remains visible until its region has deleted it, which is
- * late while the region has no leader. Downtime counts for a TTL, but not for a lease. The version
- * of an expired key is never reused.
+ * <p>A key is not deleted early, unless most servers start with clocks that are ahead. It remains
+ * visible until its region has deleted it, which is late while the region has no leader. Downtime
+ * counts for a TTL, but not for a lease. The version of an expired key is never reused.
  */
 public sealed interface Expiry {
     /** Keeps the key's deadline or lease. */

@@ -42,6 +42,9 @@ import io.flaredb.testcerts.TestCertificates.Identity;
 import io.flaredb.testlog.PortAllocator;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -66,6 +69,7 @@ class PrefixIsolationTest {
 
     private final List<AutoCloseable> opened = new ArrayList<>();
     private final Queue<Throwable> fatal = new ConcurrentLinkedQueue<>();
+    private final MeterRegistry meters = new SimpleMeterRegistry();
     private TestCertificates certificates;
     private PlacementDriverServer pd;
     private StoreServer store;
@@ -93,7 +97,8 @@ class PrefixIsolationTest {
                                 List.of(pd.address()),
                                 StoreOptions.defaults()
                                         .withHeartbeatInterval(Duration.ofMillis(100))
-                                        .withEnvironment(environment(node)),
+                                        .withEnvironment(
+                                                environment(node).withMeterRegistry(meters)),
                                 List.of(),
                                 fatal::add));
         store.join();
@@ -104,8 +109,8 @@ class PrefixIsolationTest {
         await().until(() -> root.cluster().regions().size() == 5);
         root.cluster().protectPrefix(utf8("other/tony@example.com/"));
         app = user("app", Permission.READ, Permission.WRITE);
-        appToPd = channel(pd.address());
-        appToStore = channel(store.address());
+        appToPd = channel(pd.address(), "app");
+        appToStore = channel(store.address(), "app");
     }
 
     @AfterAll
@@ -198,6 +203,50 @@ class PrefixIsolationTest {
                                         .getRegionError()))
                 .allSatisfy(
                         error -> assertThat(error.toString()).contains(OWN).doesNotContain("@"));
+    }
+
+    @Test
+    void userWhoMayOnlyWriteDoesSoWithoutSeeingABoundary() {
+        FlareDb dropBox = user("drop-box", Permission.WRITE);
+        Bytes left = utf8("app/customers/drop/1");
+        Bytes right = utf8("app/customers/zzzz/1");
+        Bytes value = utf8("1");
+        ManagedChannel channel = channel(pd.address(), "drop-box");
+        var route = GetRegionRequest.newBuilder().setKey(copyFromUtf8("app/a")).build();
+
+        assertThat(PlacementDriverGrpc.newBlockingStub(channel).getRegion(route).toString())
+                .doesNotContain(OWN);
+
+        dropBox.raw().put(left, value);
+        dropBox.raw().batchPut(Map.of(left, value, right, value));
+        dropBox.cas().put(right, value);
+        dropBox.runTransaction(tx -> List.of(left, right).forEach(key -> tx.put(key, value)));
+        assertThat(root.raw().batchGet(List.of(left, right))).hasSize(2);
+        assertThat(root.cas().batchGet(List.of(left, right))).hasSize(2);
+        dropBox.raw().deleteRange(new KeyRange(left, right.next()));
+        dropBox.cas().deleteRange(new KeyRange(left, right.next()));
+        assertThat(root.raw().batchGet(List.of(left, right))).isEmpty();
+        assertThat(root.cas().batchGet(List.of(left, right))).isEmpty();
+    }
+
+    @Test
+    void healthProbesHiddenRegions() {
+        FlareDb monitor = user("monitor");
+        long before = probes();
+
+        assertThat(monitor.cluster().health().problems()).isEmpty();
+
+        await().until(() -> probes() - before >= root.cluster().regions().size());
+    }
+
+    private long probes() {
+        return meters
+                .find("flaredb.rpc.duration")
+                .tag("grpc_method", "CheckWritable")
+                .timers()
+                .stream()
+                .mapToLong(Timer::count)
+                .sum();
     }
 
     @Test
@@ -330,10 +379,10 @@ class PrefixIsolationTest {
                                 .withTls(identity.ca(), identity.cert(), identity.key())));
     }
 
-    private ManagedChannel channel(HostAndPort address) {
+    private ManagedChannel channel(HostAndPort address, String user) {
         ManagedChannel channel =
                 Grpc.newChannelBuilder(
-                                address.toString(), certificates.client("app").channelCredentials())
+                                address.toString(), certificates.client(user).channelCredentials())
                         .build();
         opened.add(channel::shutdownNow);
         return channel;

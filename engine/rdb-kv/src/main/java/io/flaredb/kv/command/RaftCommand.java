@@ -60,7 +60,7 @@ public sealed interface RaftCommand {
         };
     }
 
-    /** Returns whether this command can give a CAS key a deadline. */
+    /** Returns whether this command can give the region a CAS key with a deadline. */
     default boolean setsTtl() {
         return switch (this) {
             case ClientWrite write ->
@@ -69,6 +69,7 @@ public sealed interface RaftCommand {
                             && !(write.command() instanceof Command.Extension);
             case Wrapper wrapper -> wrapper.command().setsTtl();
             case Batch(var parts) -> parts.stream().anyMatch(RaftCommand::setsTtl);
+            case Merge merge -> merge.step().commits();
             default -> false;
         };
     }
@@ -175,8 +176,8 @@ public sealed interface RaftCommand {
      * in which it read its clock.
      *
      * @param timeMillis between 1 and {@link #MAX_TIME_MILLIS}
-     * @param wallTime moves the deadlines of keys forward by a downtime since the last stamp. With
-     *     null, that downtime never counts
+     * @param wallTime shortens the TTLs of keys by a downtime since the last stamp. With null, that
+     *     downtime never counts
      * @param command any command except another stamped one
      */
     record Stamped(long timeMillis, @Nullable WallTime wallTime, RaftCommand command)

@@ -16,10 +16,10 @@ import java.util.Optional;
 /**
  * Hides the region boundaries that are keys of other users. Immutable.
  *
- * <p>A value is <i>visible</i> if it lies in one of the caller's prefixes or ends one, or if it is
- * empty. In routes, so is any value that is no longer than the prefix of a lease ID, by which every
- * user must be able to route. The caller learns how a boundary orders among the visible values, and
- * nothing else.
+ * <p>A value is <i>visible</i> if it lies in one of the caller's readable prefixes or ends one, or
+ * if it is empty. In routes, so is any value that is no longer than the prefix of a lease ID, by
+ * which every user must be able to route. The caller learns how a boundary orders among the visible
+ * values, and nothing else.
  *
  * <p>The routes on both sides of a hidden boundary shrink to their visible values. The <i>gap</i>
  * between them has a route without a region, so a store forwards its requests:
@@ -47,8 +47,8 @@ public final class BoundaryMask {
         this.visibleBytes = visibleBytes;
     }
 
-    static BoundaryMask ofRoutes(PrefixSet accessible) {
-        return new BoundaryMask(accessible, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
+    static BoundaryMask ofRoutes(PrefixSet readable) {
+        return new BoundaryMask(readable, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
     }
 
     static BoundaryMask ofListings(PrefixSet readable) {

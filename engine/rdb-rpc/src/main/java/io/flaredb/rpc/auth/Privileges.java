@@ -5,7 +5,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
 import java.util.List;
-import java.util.stream.Stream;
 
 /** The combined grants of all roles of one user. Immutable. */
 public final class Privileges {
@@ -29,20 +28,17 @@ public final class Privileges {
     Privileges(List<Grant> grants) {
         readable = keysWith(Permission.PERMISSION_READ, grants);
         writable = keysWith(Permission.PERMISSION_WRITE, grants);
-        routingMask = BoundaryMask.ofRoutes(keysOf(grants.stream()));
+        routingMask = BoundaryMask.ofRoutes(readable);
         clusterAdmin =
                 grants.stream().anyMatch(grant -> isAdmin(grant) && grant.getPrefix().isEmpty());
     }
 
     private static PrefixSet keysWith(Permission permission, List<Grant> grants) {
-        return keysOf(
-                grants.stream()
-                        .filter(grant -> grant.getPermission() == permission || isAdmin(grant)));
-    }
-
-    private static PrefixSet keysOf(Stream<Grant> grants) {
         return new PrefixSet(
-                grants.map(grant -> Bytes.wrap(grant.getPrefix().toByteArray())).toList());
+                grants.stream()
+                        .filter(grant -> grant.getPermission() == permission || isAdmin(grant))
+                        .map(grant -> Bytes.wrap(grant.getPrefix().toByteArray()))
+                        .toList());
     }
 
     private static boolean isAdmin(Grant grant) {
@@ -73,12 +69,12 @@ public final class Privileges {
         return readable.intersect(range);
     }
 
-    /** Returns the mask for routes, which must separate all keys that the user may access. */
+    /** Returns the mask for routes and region errors. */
     public BoundaryMask routingMask() {
         return routingMask;
     }
 
-    /** Returns the mask for listings, which also hides the keys that the user may only write. */
+    /** Returns the mask for listings, which need not route leases. */
     public BoundaryMask listingMask() {
         return BoundaryMask.ofListings(readable);
     }

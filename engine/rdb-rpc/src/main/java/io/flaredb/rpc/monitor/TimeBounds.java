@@ -13,10 +13,13 @@ public record TimeBounds(long earliestMillis, long latestMillis) {
      * two only widens it.
      *
      * @param clocks the time by each server's clock; not empty
+     * @param missing the number of further servers. Each counts as a right clock that is unknown,
+     *     because those that respond may share a machine
      */
-    public static TimeBounds ofMost(List<TimeBounds> clocks) {
+    public static TimeBounds ofMost(List<TimeBounds> clocks, int missing) {
         long[] earliest = clocks.stream().mapToLong(TimeBounds::earliestMillis).sorted().toArray();
         long[] latest = clocks.stream().mapToLong(TimeBounds::latestMillis).sorted().toArray();
-        return new TimeBounds(earliest[(clocks.size() - 1) / 2], latest[clocks.size() / 2]);
+        int outliers = Math.max(0, (clocks.size() - 1 - missing) / 2);
+        return new TimeBounds(earliest[outliers], latest[clocks.size() - 1 - outliers]);
     }
 }

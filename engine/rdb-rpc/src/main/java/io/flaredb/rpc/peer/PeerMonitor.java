@@ -368,7 +368,7 @@ public final class PeerMonitor implements AutoCloseable {
         }
         byServer.put(address, TimeBounds.exactly(clock.systemMillis()));
         return byServer.size() > missing && !closed
-                ? TimeBounds.ofMost(List.copyOf(byServer.values()))
+                ? TimeBounds.ofMost(List.copyOf(byServer.values()), missing)
                 : null;
     }
 

@@ -61,7 +61,7 @@ public final class PrivateFiles {
                 Files.setAttribute(directory, MODE, restricted);
             }
         } catch (IOException e) { // another account owns it, or its file system has fixed modes
-            LOG.info(
+            LOG.warn(
                     "cannot close the directory {} to other accounts: {}", directory, e.toString());
         }
     }

@@ -42,6 +42,9 @@ public enum RejectionReason {
     NOT_WRITABLE(200, "the store cannot write to its disk"),
     SHUTTING_DOWN(20, "the store is shutting down");
 
+    /** Starts the description of a gRPC status after which a write may be sent again. */
+    public static final String NO_EFFECT = "the request had no effect: ";
+
     private static final int DEFAULT_BACKOFF_MILLIS = 20;
 
     private final String label = name().toLowerCase(Locale.ROOT);

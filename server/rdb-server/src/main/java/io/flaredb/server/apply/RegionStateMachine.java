@@ -133,8 +133,10 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             }
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
+        boolean ignoresStamps =
+                replica.engine.applyState(replica.kv.region()).mergePhase().isFrozen();
         List<ApplyResult> applied = replica.kv.apply(decoded, admin);
-        for (int i = 0; i < entries.size(); i++) {
+        for (int i = 0; i < entries.size() && !ignoresStamps; i++) {
             if (decoded.get(i).command() instanceof RaftCommand.Stamped stamped) {
                 replica.downtime.onApplied(entries.get(i).term(), stamped);
             }

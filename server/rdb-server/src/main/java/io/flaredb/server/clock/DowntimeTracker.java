@@ -155,6 +155,11 @@ public final class DowntimeTracker {
         return true;
     }
 
+    /** Returns the region time before which the deadlines of a downtime lie, once it is settled. */
+    public synchronized long termStartMillis() {
+        return termStartMillis;
+    }
+
     /** Ends {@link #isCatchingUp}. */
     public synchronized void onCaughtUp(long leaderTerm) {
         caughtUpTerm = Math.max(caughtUpTerm, leaderTerm);

@@ -1,5 +1,7 @@
 package io.flaredb.server.expiry;
 
+import com.google.common.collect.ConcurrentHashMultiset;
+import com.google.common.collect.Multiset;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
@@ -51,6 +53,10 @@ final class DeadlineTracker implements AutoCloseable {
     private final Runnable unsubscribe;
     private final AtomicInteger inFlight = new AtomicInteger();
     private final AtomicInteger waitingBytes = new AtomicInteger();
+
+    /** The earliest deadline of each entry in flight. */
+    private final Multiset<Long> proposedFromMillis = ConcurrentHashMultiset.create();
+
     private volatile long nextScanNanos;
     private volatile boolean scanning;
     private volatile boolean closed;
@@ -82,7 +88,9 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Returns whether no stored deadline is before a time. */
     boolean hasNoneBefore(long millis) {
-        return !scanning && inFlight.get() == 0 && queue.nearestMillis() >= millis;
+        return !scanning
+                && proposedFromMillis.stream().allMatch(first -> first >= millis)
+                && queue.nearestMillis() >= millis;
     }
 
     /** Starts to refill the queue if the deadlines that it omits are near. */
@@ -122,6 +130,7 @@ final class DeadlineTracker implements AutoCloseable {
     /** Proposes the expiry of the deadlines before {@code nowMillis}. Never blocks. */
     void expireDue(long nowMillis) {
         while (inFlight.get() < MAX_IN_FLIGHT && queue.firstMillis() < nowMillis) {
+            long firstMillis = queue.firstMillis();
             List<Bytes> due =
                     queue.pollDue(
                             nowMillis,
@@ -129,11 +138,12 @@ final class DeadlineTracker implements AutoCloseable {
                             MAX_ENTRY_KEY_BYTES);
             due.stream()
                     .collect(Collectors.groupingBy(key -> source.isReserved(tenure, key)))
-                    .forEach((isReserved, keys) -> propose(keys, isReserved, nowMillis));
+                    .forEach((isReserved, keys) ->
+                            propose(keys, isReserved, firstMillis, nowMillis));
         }
     }
 
-    private void propose(List<Bytes> due, boolean isReserved, long nowMillis) {
+    private void propose(List<Bytes> due, boolean isReserved, long firstMillis, long nowMillis) {
         RaftCommand command = source.expire(region, due);
         if (!region.space().hasSpaceFor(command)) {
             startOver();
@@ -142,9 +152,11 @@ final class DeadlineTracker implements AutoCloseable {
         int bytes = isReserved ? due.stream().mapToInt(DeadlineQueue::sizeOf).sum() : 0;
         int slots = isReserved && waitingBytes.addAndGet(bytes) <= MAX_WAITING_BYTES ? 0 : 1;
         inFlight.addAndGet(slots);
+        proposedFromMillis.add(firstMillis);
         (isReserved ? source.proposeReserved(tenure, due, command) : tenure.propose(command))
                 .whenComplete((applied, failure) -> {
                     inFlight.addAndGet(-slots);
+                    proposedFromMillis.remove(firstMillis);
                     waitingBytes.addAndGet(-bytes);
                     if (failure != null) {
                         log.debug(

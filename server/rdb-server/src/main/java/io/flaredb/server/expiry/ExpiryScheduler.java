@@ -202,7 +202,7 @@ public final class ExpiryScheduler implements AutoCloseable {
                 queued[i] += tracker.queue().size();
                 lagMillis[i] = Math.max(lagMillis[i], tracker.queue().lagMillis(now));
             }
-            if (isCatchingUp(entry.getKey(), entry.getValue(), now)) {
+            if (isCatchingUp(entry.getKey(), entry.getValue())) {
                 waitMillis = MIN_WAIT_MILLIS;
                 activeRounds.set(ACTIVE_ROUNDS);
             }
@@ -217,13 +217,14 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     /** Opens a region after a downtime, as soon as its overdue keys are deleted. */
-    private boolean isCatchingUp(RegionPeer region, LedRegion state, long nowMillis) {
+    private boolean isCatchingUp(RegionPeer region, LedRegion state) {
         DowntimeTracker downtime = region.downtime();
         long term = state.tenure.term();
         if (!downtime.isCatchingUp(term)) {
             return false;
         }
-        long dueBefore = downtime.isSettled(term) ? nowMillis : DeadlineSource.NEVER;
+        long dueBefore =
+                downtime.isSettled(term) ? downtime.termStartMillis() : DeadlineSource.NEVER;
         for (int i = 0; i < sources.size(); i++) {
             if (sources.get(i) instanceof KeyDeadlineSource
                     && !state.trackers.get(i).hasNoneBefore(dueBefore)) {

@@ -5,6 +5,8 @@ import static io.flaredb.rpc.ByteStrings.toProto;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.KeyNotInRegion;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
@@ -14,6 +16,8 @@ import io.flaredb.proto.kv.SnapshotOpenRequest;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -36,17 +40,22 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
      */
     boolean mustForward(String method, Object request, RegionContext target, KeyScope scope) {
         boolean namesRegion = target.getRegionId() != 0;
-        List<Bytes> keys = uncheckedKeys(request, scope);
+        List<Bytes> keys = routingKeys(request, scope);
         if (!namesRegion && target.getRegionEpoch().equals(BoundaryMask.GAP_EPOCH)) {
             rejectIfVisible(keys.isEmpty() ? scope.firstKey() : keys.getFirst());
+        }
+        Privileges privileges = privileges();
+        if (privileges.allows(KeyAccess.READ, KeyRange.ALL)) {
+            return !namesRegion;
         }
         for (Bytes key : keys) {
             if (key.size() <= ExpiryLimits.LEASE_ID_BYTES || isRoutable(key, target)) {
                 continue;
             }
             // A region's sessions would tell the sender whether two keys are in that region.
-            if (scope instanceof KeyScope.Anchored
-                    || scope instanceof KeyScope.Routing(KeyScope.Keys _)) {
+            if ((scope instanceof KeyScope.Anchored
+                            || scope instanceof KeyScope.Routing(KeyScope.Keys _))
+                    && !privileges.allows(KeyAccess.WRITE, key)) {
                 throw authorizer.forbid(
                         method, sender, "needs a permission for the key %s".formatted(key));
             }
@@ -55,8 +64,11 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
         return !namesRegion;
     }
 
-    /** Returns the keys that select the region although no permission need cover them. */
-    private static List<Bytes> uncheckedKeys(Object request, KeyScope scope) {
+    /** Returns the keys that select the region. The sender need not be able to read them. */
+    private static List<Bytes> routingKeys(Object request, KeyScope scope) {
+        if (request instanceof ExtensionRequest) { // a region never ends inside a namespace
+            return List.of();
+        }
         if (request instanceof SnapshotOpenRequest open) {
             return List.of(toBytes(open.getStartKey()));
         }
@@ -64,7 +76,7 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
             return List.of(toBytes(update.getStartKey()));
         }
         return switch (scope) {
-            case KeyScope.Keys _ -> List.of();
+            case KeyScope.Keys(var keys) -> keys;
             case KeyScope.Routing _, KeyScope.Anchored _ -> List.of(scope.firstKey());
             // The bounds of an empty range can lie outside the permitted prefixes.
             case KeyScope.WholeRange(var range) ->
@@ -119,7 +131,7 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
     /** Removes the store and the region of a hidden key from the message of a timeout. */
     RequestFailure maskForwarded(Object request, KeyScope scope, RequestFailure failure) {
         boolean hasHiddenKey =
-                uncheckedKeys(request, scope).stream()
+                routingKeys(request, scope).stream()
                         .anyMatch(key ->
                                 key.size() > ExpiryLimits.LEASE_ID_BYTES && !mask().isVisible(key));
         return hasHiddenKey && failure.code() == RequestFailure.Code.UNAVAILABLE
@@ -131,6 +143,10 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
     }
 
     private BoundaryMask mask() {
-        return authorizer.access().privilegesOrNone(sender).routingMask();
+        return privileges().routingMask();
+    }
+
+    private Privileges privileges() {
+        return authorizer.access().privilegesOrNone(sender);
     }
 }

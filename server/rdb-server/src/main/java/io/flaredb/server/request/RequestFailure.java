@@ -91,7 +91,7 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
 
     /** Returns a failure whose message tells the caller that the request had no effect. */
     public static RequestFailure noEffect(Code code, String reason, @Nullable Throwable cause) {
-        return new RequestFailure(code, "the request had no effect: " + reason, cause);
+        return new RequestFailure(code, RejectionReason.NO_EFFECT + reason, cause);
     }
 
     /** Returns the details if the failure was caused by an expired session, and otherwise null. */

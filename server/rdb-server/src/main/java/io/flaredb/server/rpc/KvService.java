@@ -31,7 +31,7 @@ public final class KvService {
     /** The status of a call that was not admitted in time. */
     public static final Status OVERLOADED =
             Status.RESOURCE_EXHAUSTED.withDescription(
-                    "the request had no effect: " + RejectionReason.ADMISSION_QUEUE.message());
+                    RejectionReason.NO_EFFECT + RejectionReason.ADMISSION_QUEUE.message());
 
     private final KvHandler handler;
     private final EventLoops loops;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.WallTime;
 import io.flaredb.rpc.monitor.TimeBounds;
@@ -35,6 +36,12 @@ class DowntimeTrackerTest {
     @Test
     void onlyANewTtlWaitsForAVerifiedTime() {
         assertThat(tracker.stamp(TERM, PUT_WITH_TTL)).isNull();
+        assertThat(
+                        tracker.stamp(
+                                TERM,
+                                new RaftCommand.Merge(
+                                        RaftCommand.Merge.Step.COMMIT, MergeSource.NONE)))
+                .isNull();
         assertThat(apply(TICK)).isEqualTo(WallTime.UNKNOWN);
         assertThat(tracker.isSettled(TERM)).isFalse();
 

@@ -411,7 +411,7 @@ class KvOperationsTest {
                     .allSatisfy(
                             entry -> assertThat(entry.getTtlMs()).isBetween(HOUR_MS / 2, HOUR_MS));
         }
-        casPut("b", "kept");
+        call(KvMethod.CAS_PUT, casPutRequest("b", "kept").setKeepExpiry(true).build());
         assertThat(casGet("b").getTtlMs()).isBetween(HOUR_MS / 2, HOUR_MS);
         call(KvMethod.CAS_PUT, casPutRequest("b", "v").setExpiry(NO_EXPIRY).build());
         assertThat(casGet("b").hasTtlMs()).isFalse();

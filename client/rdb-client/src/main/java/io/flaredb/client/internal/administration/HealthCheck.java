@@ -100,10 +100,7 @@ final class HealthCheck {
     }
 
     private CompletableFuture<Void> probeAll(List<RegionInfo> regions) {
-        // The caller has no route to a region whose boundaries are hidden.
-        Queue<RegionInfo> pending =
-                new ConcurrentLinkedQueue<>(
-                        regions.stream().filter(region -> !region.range().isEmpty()).toList());
+        Queue<RegionInfo> pending = new ConcurrentLinkedQueue<>(regions);
         Deadline lastStart = probeDeadline();
         return CompletableFuture.allOf(
                 Stream.generate(() -> probeNext(pending, lastStart))

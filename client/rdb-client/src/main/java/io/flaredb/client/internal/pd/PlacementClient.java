@@ -367,6 +367,20 @@ public final class PlacementClient {
                 });
     }
 
+    /** Makes one attempt to list a region. Its range is only for display. */
+    public CompletableFuture<Optional<RegionRoute>> listedRegion(long regionId, Deadline deadline) {
+        var request =
+                ScanRegionsRequest.newBuilder()
+                        .setListing(true)
+                        .setStartRegionId(regionId)
+                        .setLimit(1);
+        return scanRegions(request.build(), deadline)
+                .thenApply(response ->
+                        response.getRoutesList().stream()
+                                .filter(route -> route.getRegion().getId() == regionId)
+                                .findAny());
+    }
+
     /** Removes the regions of earlier pages that a page repeats. */
     private static void removeFrom(List<RegionInfo> found, long regionId) {
         int index = Lists.transform(found, RegionInfo::id).lastIndexOf(regionId);
@@ -434,7 +448,10 @@ public final class PlacementClient {
                 cluster ->
                         request.toBuilder()
                                 .setClusterId(cluster)
-                                .setLimit(REGIONS_PER_CALL)
+                                .setLimit(
+                                        request.getLimit() == 0
+                                                ? REGIONS_PER_CALL
+                                                : request.getLimit())
                                 .build(),
                 deadline);
     }

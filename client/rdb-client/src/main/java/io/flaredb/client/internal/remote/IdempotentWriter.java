@@ -127,7 +127,8 @@ record IdempotentWriter(
                         "the write was sent and may have happened, or may still happen: "
                                 + cause.getMessage(),
                         cause,
-                        callerId != null
+                        // The record is gone, or belongs to another write.
+                        callerId != null || cause instanceof SessionExpiredException
                                 ? null
                                 : new WriteResolver(
                                         leaderSender,

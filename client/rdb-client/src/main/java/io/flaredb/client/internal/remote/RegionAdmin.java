@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.internal.remote.StoreMethod.Effect;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.Route;
@@ -80,9 +81,18 @@ public record RegionAdmin(RegionRequestSender regions) {
         return regions.sendByKey(key, method, request.build(), deadline);
     }
 
-    CompletableFuture<List<String>> checkWritable(Bytes key, Deadline deadline) {
+    CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
         var method = new StoreMethod<>(FlareRegionGrpc.getCheckWritableMethod(), Effect.NONE);
-        return regions.sendByKey(key, method, CheckWritableRequest.getDefaultInstance(), deadline)
+        return regions.sendTo(
+                        () ->
+                                regions.locator()
+                                        .findListed(
+                                                region.id(),
+                                                region.range().startInclusive(),
+                                                deadline),
+                        method,
+                        CheckWritableRequest.getDefaultInstance(),
+                        deadline)
                 .thenApply(CheckWritableResponse::getWarningsList);
     }
 

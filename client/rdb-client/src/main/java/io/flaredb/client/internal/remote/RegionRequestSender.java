@@ -10,6 +10,7 @@ import io.flaredb.proto.kv.MessageFields;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * Sends requests that need no request ID to a region, and retries them until one succeeds or the
@@ -64,13 +65,22 @@ record RegionRequestSender(
     /** Sends a request to the region with the given ID, and fills in its context. */
     <Q, R> CompletableFuture<R> sendByRegionId(
             long regionId, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+        return sendTo(() -> locator.findRegion(regionId, deadline), method, request, deadline);
+    }
+
+    /** Like {@link #sendByRegionId}, with a lookup that each attempt repeats. */
+    <Q, R> CompletableFuture<R> sendTo(
+            Supplier<CompletableFuture<Route>> lookup,
+            StoreMethod<Q, R> method,
+            Q request,
+            Deadline deadline) {
         Function<RegionRef, Q> withContext =
                 region -> MessageFields.withContext(request, region.context());
         RetryState state = new RetryState(deadline);
         return retry.run(
                 deadline,
                 attempt ->
-                        locator.findRegion(regionId, deadline)
+                        lookup.get()
                                 .thenCompose(route ->
                                         send(
                                                 route,

@@ -230,7 +230,7 @@ public final class RemoteBackend implements Backend {
 
     @Override
     public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
-        return regionAdmin().checkWritable(region.range().startInclusive(), deadline);
+        return regionAdmin().checkWritable(region, deadline);
     }
 
     @Override

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.routing;
 
 import com.google.common.primitives.Longs;
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
@@ -122,6 +123,29 @@ public final class RegionLocator {
                         .routeOfRegion(regionId, lookupDeadline(deadline))
                         .thenApply(this::cacheRoute)
                 : checkUsable(preferred(route));
+    }
+
+    /**
+     * Makes one attempt to find a listed region, also if the caller has no route to it because its
+     * boundaries are hidden. Falls back to the region of its start key if it no longer exists.
+     */
+    public CompletableFuture<Route> findListed(long regionId, Bytes start, Deadline deadline) {
+        return find(start, deadline)
+                .thenCompose(route ->
+                        route.regionId() == regionId
+                                ? CompletableFuture.completedFuture(route)
+                                : placement
+                                        .listedRegion(regionId, lookupDeadline(deadline))
+                                        .thenApply(listed ->
+                                                listed.map(this::withoutKeys).orElse(route)));
+    }
+
+    /** Returns a route with an empty range, so that its errors change no cached route. */
+    private Route withoutKeys(RegionRoute listed) {
+        ByteString key = ByteString.copyFrom(new byte[1]);
+        RegionRoute.Builder empty = listed.toBuilder();
+        empty.getRegionBuilder().setStartKey(key).setEndKey(key);
+        return route(empty.build());
     }
 
     /** Accepts even a route to a suspect store, unless the last lookup failed permanently. */

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.net.connect.TlsFailure;
@@ -138,7 +139,7 @@ public final class CallFailedException extends RuntimeException {
             description = status.getCode().toString();
         }
         // That is true of this call, but an earlier attempt may have been applied.
-        description = description.replace("the request had no effect: ", "");
+        description = description.replace(RejectionReason.NO_EFFECT, "");
         Throwable cause = status.getCause();
         return cause == null ? description : description + ": " + cause.getMessage();
     }

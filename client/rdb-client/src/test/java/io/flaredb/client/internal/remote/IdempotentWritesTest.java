@@ -135,7 +135,10 @@ class IdempotentWritesTest extends ReplicatedFixture {
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageContaining("may have happened")
                 .hasMessageContaining(
-                        "reports that the session of the write has expired in region 1");
+                        "reports that the session of the write has expired in region 1")
+                .satisfies(unknown ->
+                        assertThatThrownBy(((OutcomeUnknownException) unknown)::resolve)
+                                .hasMessageContaining("cannot be resolved"));
 
         assertThat(store.ids).hasSize(1);
         second.rejectFromNowOn(null);
