@@ -1,5 +1,6 @@
 package io.flaredb.cluster;
 
+import io.flaredb.client.Expiry;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -239,7 +240,7 @@ class LockRpcTest {
         AcquireLockResponse held = locks.acquire(request().build());
         LeaseId lease = holder().lease().orElseThrow();
 
-        db.cas().put(name, Bytes.utf8("overwritten"));
+        db.cas().put(name, Bytes.utf8("overwritten"), Expiry.keep());
 
         assertThat(holder().lease()).contains(lease);
         assertThat(isHeld(held)).isFalse();

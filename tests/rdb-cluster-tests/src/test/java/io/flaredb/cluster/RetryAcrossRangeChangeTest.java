@@ -104,6 +104,7 @@ class RetryAcrossRangeChangeTest {
                         .setSessionStartMs(System.currentTimeMillis())
                         .setSequence(1)
                         .setLowestInFlight(1)
+                        .setFingerprint(1) // as the parts of one forwarded write have
                         .build();
     }
 

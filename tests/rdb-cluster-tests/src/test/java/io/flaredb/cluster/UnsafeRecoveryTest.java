@@ -231,7 +231,7 @@ final class UnsafeRecoveryTest {
         assertThat(db.cluster().recoverRegions(Set.of(2L, 3L), false).regions()).hasSize(1);
 
         assertThat(db.cas().get(KEY).orElseThrow().value()).isEqualTo(Bytes.utf8("kept"));
-        assertThat(db.cas().put(KEY, Bytes.utf8("new"))).isGreaterThan(lostVersion);
+        assertThat(db.cas().put(KEY, Bytes.utf8("new"), Expiry.keep())).isGreaterThan(lostVersion);
         assertThat(db.cas().get(KEY).orElseThrow().ttl().orElseThrow())
                 .as("the recovery neither shortens nor removes a TTL")
                 .isBetween(ttl.minusNanos(System.nanoTime() - beforeTtlNanos).minusMillis(1), ttl);

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.store;
 
+import io.flaredb.proto.kv.RequestId;
 import com.google.protobuf.MessageLite;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
@@ -117,7 +118,7 @@ final class LocalFirstRequest<Q, R> {
                         network.apply(
                                 ticket == null || rejected
                                         ? request
-                                        : MessageFields.withRequestId(request, ticket.id())))
+                                        : MessageFields.withRequestId(request, idOfAllParts(ticket))))
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         succeed(response);
@@ -125,6 +126,11 @@ final class LocalFirstRequest<Q, R> {
                         failAfterLocalAttempt(Futures.unwrap(error));
                     }
                 });
+    }
+
+    /** Without a fingerprint, a store would hash each part, and a split would change the parts. */
+    private static RequestId idOfAllParts(RequestTicket assigned) {
+        return assigned.id().toBuilder().setFingerprint(1).build();
     }
 
     /** A slow local attempt may still succeed until the deadline. */
