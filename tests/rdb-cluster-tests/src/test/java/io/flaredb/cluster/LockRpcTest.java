@@ -1,6 +1,5 @@
 package io.flaredb.cluster;
 
-import io.flaredb.client.Expiry;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -9,6 +8,7 @@ import com.google.common.reflect.Reflection;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.remote.RemoteBackend;

@@ -142,8 +142,8 @@ class UserCommandsTest {
         String own = succeed("lease grant --ttl 100h").strip();
         String lease = withToken(token, "lease grant --ttl 100h").out().strip();
         succeed("cas batch --put attached 0 v --put detached 0 v --lease " + lease);
-        succeed("cas put attached new --expect any");
-        succeed("cas put detached new --expect any --no-ttl");
+        succeed("cas put attached new --expect any --keep-ttl");
+        succeed("cas put detached new --expect any");
         assertThat(withToken(token, "lease list").exitCode()).isEqualTo(7);
         assertThat(withToken(token, "lease revoke-all --user root").exitCode()).isEqualTo(7);
         succeed("user delete alice");

@@ -1,6 +1,7 @@
 package io.flaredb.rpc.auth;
 
 import com.google.common.collect.Comparators;
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
@@ -8,7 +9,6 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
-import io.flaredb.rpc.ByteStrings;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
@@ -108,13 +108,18 @@ public final class BoundaryMask {
 
     /** Returns a region with the range of its route, unless it lies within a gap. */
     public Optional<Region> shrink(Region region) {
-        KeyRange range = shrink(ByteStrings.toRange(region.getStartKey(), region.getEndKey()));
+        KeyRange range =
+                shrink(
+                        new KeyRange(
+                                Bytes.wrap(region.getStartKey().toByteArray()),
+                                Bytes.wrap(region.getEndKey().toByteArray())));
         return range.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
                         region.toBuilder()
-                                .setStartKey(ByteStrings.toProto(range.startInclusive()))
-                                .setEndKey(ByteStrings.toProto(range.endExclusive()))
+                                .setStartKey(
+                                        ByteString.copyFrom(range.startInclusive().unsafeArray()))
+                                .setEndKey(ByteString.copyFrom(range.endExclusive().unsafeArray()))
                                 .build());
     }
 

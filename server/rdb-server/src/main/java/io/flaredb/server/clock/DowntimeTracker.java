@@ -12,11 +12,13 @@ import org.jspecify.annotations.Nullable;
  * Lets a leader deduct from the TTLs of keys the time in which its {@link RegionClock} stood still.
  * Thread-safe.
  *
- * <p>That clock can have stood still before each term, and in each gap that the {@link
- * ElapsedClock} has ignored. Such a downtime is <i>settled</i> when the region has applied a later
- * stamp with a verified wall-clock time. Until then, a new TTL would be shortened with the old
- * ones. Its write therefore waits for a verified time, and finally makes the region forget the
- * downtime.
+ * <p>Every replica keeps a limit for that time, so that a change of the wall clocks is not mistaken
+ * for it. The limit is unknown after a start, falls with each recent stamp, and rises with the time
+ * that the clock loses.
+ *
+ * <p>A leader's downtime is <i>settled</i> when the region has applied a later stamp with a
+ * verified wall-clock time. Until then, a new TTL would be shortened with the old ones. Its write
+ * therefore waits for a verified time, and finally makes the region forget the downtime.
  */
 public final class DowntimeTracker {
     /** The longest wait for a verified time, and for the deletion of overdue keys. */
@@ -39,11 +41,13 @@ public final class DowntimeTracker {
     private long termStartMillis;
 
     @GuardedBy("this")
-    private long knownIgnoredMillis;
+    private long knownLostMillis;
 
-    /** The limit of the unsettled downtime, or 0 if there is none. */
     @GuardedBy("this")
-    private long unsettledMillis;
+    private long maxDowntimeMillis = Long.MAX_VALUE;
+
+    @GuardedBy("this")
+    private boolean isSettled;
 
     @GuardedBy("this")
     private long unsettledSinceMillis;
@@ -74,10 +78,10 @@ public final class DowntimeTracker {
                     wall.latestMillis() + Math.max(0, timeMillis - beforeMillis) + ROUNDING_MILLIS;
             return new RaftCommand.Stamped(
                     timeMillis,
-                    new WallTime(wall.earliestMillis(), latestMillis, unsettledMillis),
+                    new WallTime(wall.earliestMillis(), latestMillis, maxDowntimeMillis),
                     entry);
         }
-        if (unsettledMillis == 0 || !entry.setsTtl()) {
+        if (isSettled || !entry.setsTtl()) {
             return new RaftCommand.Stamped(timeMillis, WallTime.UNKNOWN, entry);
         }
         return suspectsDowntime() && timeMillis - unsettledSinceMillis < MAX_WAIT_MILLIS
@@ -85,49 +89,54 @@ public final class DowntimeTracker {
                 : new RaftCommand.Stamped(timeMillis, entry);
     }
 
-    /** Notices a new term and an ignored gap. */
+    /** Notices lost time and a new term. */
     @GuardedBy("this")
     private void follow(long leaderTerm) {
-        long ignoredMillis = clocks.elapsed().ignoredMillis();
+        long lostMillis = clock.lostMillis() - knownLostMillis;
+        knownLostMillis += lostMillis;
+        maxDowntimeMillis = LongMath.saturatedAdd(maxDowntimeMillis, lostMillis);
+        if (lostMillis > 0 || leaderTerm > term) {
+            isSettled = false;
+            unsettledSinceMillis = clock.nowMillis();
+        }
         if (leaderTerm > term) {
             term = leaderTerm;
-            termStartMillis = clock.nowMillis();
-            unsettledMillis = Long.MAX_VALUE;
-            unsettledSinceMillis = termStartMillis;
+            termStartMillis = unsettledSinceMillis;
             if (!suspectsDowntime()) {
                 caughtUpTerm = term;
             }
-        } else if (ignoredMillis > knownIgnoredMillis) {
-            unsettledMillis =
-                    LongMath.saturatedAdd(unsettledMillis, ignoredMillis - knownIgnoredMillis);
-            unsettledSinceMillis = clock.nowMillis();
         }
-        knownIgnoredMillis = ignoredMillis;
     }
 
     /** One clock suffices to make a request wait, but not to move a deadline. */
     @GuardedBy("this")
     private boolean suspectsDowntime() {
         long wallMillis = Math.max(0, clocks.ownWallClock().getAsLong());
-        return new WallTime(wallMillis, wallMillis, unsettledMillis)
+        return new WallTime(wallMillis, wallMillis, maxDowntimeMillis)
                         .downtimeMillis(clock.nowMillis(), wallOffsetMillis.getAsLong())
                 > 0;
     }
 
     /** Call it after the state machine has committed a stamped entry. */
     public synchronized void onApplied(long entryTerm, RaftCommand.Stamped stamped) {
+        follow(term);
         WallTime wall = stamped.wallTime();
-        if (entryTerm == term
-                && stamped.timeMillis() >= unsettledSinceMillis
+        if (entryTerm != term) {
+            if (wall != null && wall.isKnown()) {
+                long ageMillis = clocks.ownWallClock().getAsLong() - wall.earliestMillis();
+                maxDowntimeMillis = Math.clamp(ageMillis, 0, maxDowntimeMillis);
+            }
+        } else if (stamped.timeMillis() >= unsettledSinceMillis
                 && (wall == null || wall.isKnown())) {
-            unsettledMillis = 0;
+            isSettled = true;
+            maxDowntimeMillis = 0;
         }
     }
 
     /** Returns whether the deadlines of keys include every downtime that will ever count. */
     public synchronized boolean isSettled(long leaderTerm) {
         follow(leaderTerm);
-        return unsettledMillis == 0;
+        return isSettled;
     }
 
     /** Returns whether a stamp would now settle a downtime. */

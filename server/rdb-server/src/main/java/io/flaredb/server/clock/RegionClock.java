@@ -30,6 +30,9 @@ public final class RegionClock {
     private long loggedMillis;
 
     @GuardedBy("this")
+    private long setbackMillis;
+
+    @GuardedBy("this")
     private Outage lastOutage = Outage.NONE;
 
     /** Creates the clock of a replica. Call {@link #resetTo} before the replica starts. */
@@ -89,6 +92,13 @@ public final class RegionClock {
             elapsed.markUsed();
         }
         loggedMillis = storedMillis;
+        long previousNanos = offsetNanos;
         offsetNanos = TimeUnit.MILLISECONDS.toNanos(storedMillis) - elapsed.sample();
+        setbackMillis += TimeUnit.NANOSECONDS.toMillis(Math.max(0, previousNanos - offsetNanos));
+    }
+
+    /** Returns the total time that this clock has ignored, or by which it has been set back. */
+    synchronized long lostMillis() {
+        return setbackMillis + elapsed.ignoredMillis();
     }
 }

@@ -90,6 +90,20 @@ class ReplicatedExpiryTest {
     }
 
     @Test
+    void leaderThatIsElectedRightAfterTheClocksWereSetShortensNoTtl() {
+        Bytes key = Bytes.utf8("set");
+        cluster.transferTo(2);
+        cluster.put(key, 3_600_000);
+        cluster.assertNotDue(key); // the followers have now finished applying the put
+
+        cluster.moveWallClocks(Duration.ofDays(1));
+        cluster.transferTo(3);
+
+        cluster.assertNotDue(key);
+        cluster.write(new Command.CasDelete(key)).join();
+    }
+
+    @Test
     void aWriteThatRacesWithExpiryEitherConflictsOrSurvives() {
         List<Bytes> keys = IntStream.range(0, 600).mapToObj(i -> Bytes.utf8("race" + i)).toList();
         List<ExpiryChange> changes = List.of(new ExpiryChange.After(60_000), ExpiryChange.CLEAR);

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.store;
 
-import io.flaredb.proto.kv.RequestId;
 import com.google.protobuf.MessageLite;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
@@ -13,6 +12,7 @@ import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
@@ -118,7 +118,8 @@ final class LocalFirstRequest<Q, R> {
                         network.apply(
                                 ticket == null || rejected
                                         ? request
-                                        : MessageFields.withRequestId(request, idOfAllParts(ticket))))
+                                        : MessageFields.withRequestId(
+                                                request, idOfAllParts(ticket))))
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         succeed(response);

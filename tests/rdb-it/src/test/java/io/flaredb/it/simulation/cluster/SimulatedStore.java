@@ -9,6 +9,9 @@ import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.ClusterClock;
+import io.flaredb.rpc.monitor.TimeBounds;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
@@ -47,14 +50,27 @@ public final class SimulatedStore {
         boot();
     }
 
+    /** Stands in for the pings, which fail for one second in five. */
+    private @Nullable TimeBounds verifiedTime(long errorMillis) {
+        long nowMillis = world.clock(0).currentTimeMillis();
+        return (nowMillis / 1_000 + id) % 5 == 0
+                ? null
+                : new TimeBounds(nowMillis - errorMillis, nowMillis + errorMillis);
+    }
+
     private void boot() {
         process = new SimulatedProcess(world, "store" + id);
         process.trace("boots");
         started = false;
         procedures.clear();
+        long skewMillis = world.random().nextLong(-2_000, 2_000);
+        TimeSource clock = world.clock(skewMillis);
         var environment =
-                ServerEnvironment.DEFAULT.withTime(
-                        world.clock(world.random().nextLong(-2_000, 2_000)), process);
+                ServerEnvironment.DEFAULT
+                        .withPeerMonitoring(
+                                new ClusterClock(clock.wallClock(), clock.monotonicClock()))
+                        .withTime(clock, process);
+        environment.condition().verifyTimeWith(() -> verifiedTime(Math.abs(skewMillis) / 10));
         // The memtables never fill, so only explicit flushes decide what a crash loses.
         var options =
                 StoreOptions.defaults()

@@ -7,7 +7,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Moves the wall clocks of nodes forward or backward, and later resets them. */
+/**
+ * Moves the wall clock of one node forward or backward, and later resets it. With most clocks
+ * wrong, a restart may expire keys early.
+ */
 final class ClockFault implements Fault {
     private static final long LARGE_JUMP_MILLIS = 15 * 60 * 1_000;
     private static final long SMALL_JUMP_MILLIS = 3_000;
@@ -16,7 +19,7 @@ final class ClockFault implements Fault {
 
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) {
-        victims = Victims.pick(cluster, random);
+        victims = Victims.one(cluster, random);
         List<String> jumps = new ArrayList<>();
         for (Machine victim : victims) {
             long max = random.nextBoolean() ? LARGE_JUMP_MILLIS : SMALL_JUMP_MILLIS;
