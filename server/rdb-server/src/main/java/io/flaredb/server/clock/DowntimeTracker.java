@@ -122,8 +122,9 @@ public final class DowntimeTracker {
         follow(term);
         WallTime wall = stamped.wallTime();
         if (entryTerm != term) {
-            if (wall != null && wall.isKnown()) {
-                long ageMillis = clocks.ownWallClock().getAsLong() - wall.earliestMillis();
+            TimeBounds now = clocks.verifiedWallClock().get();
+            if (now != null && wall != null && wall.isKnown()) {
+                long ageMillis = now.latestMillis() - wall.earliestMillis();
                 maxDowntimeMillis = Math.clamp(ageMillis, 0, maxDowntimeMillis);
             }
         } else if (stamped.timeMillis() >= unsettledSinceMillis
@@ -139,10 +140,10 @@ public final class DowntimeTracker {
         return isSettled;
     }
 
-    /** Returns whether a stamp would now settle a downtime. */
+    /** Returns whether a stamp would now settle a downtime, or let the next one count. */
     public boolean canSettle(long leaderTerm) {
         return clocks.logsWallTime().getAsBoolean()
-                && !isSettled(leaderTerm)
+                && (!isSettled(leaderTerm) || wallOffsetMillis.getAsLong() == 0)
                 && clocks.verifiedWallClock().get() != null;
     }
 

@@ -65,6 +65,16 @@ class DowntimeTrackerTest {
     }
 
     @Test
+    void onlyAVerifiedTimeShowsThatAReplayedStampIsRecent() {
+        var replayed = new RaftCommand.Stamped(1, new WallTime(NOW, NOW, 0), TICK);
+        tracker.onApplied(TERM - 1, replayed); // by its own clock, no time has passed
+        verified = TimeBounds.exactly(NOW + 7_000);
+        tracker.onApplied(TERM - 1, replayed);
+
+        assertThat(requireNonNull(apply(TICK)).maxDowntimeMillis()).isEqualTo(7_000);
+    }
+
+    @Test
     void stampsAreThoseOfThePreviousReleaseUntilTheClusterVersionRises() {
         upgraded = false;
         verified = TimeBounds.exactly(NOW);

@@ -98,6 +98,7 @@ class ClockJumpIT {
         NodeSpec pd = NodeSpec.local(directory.resolve("pd")).with(right.environment());
         try (ReplicatedCluster cluster = new ReplicatedCluster(directory, pd, servers)) {
             FlareDb db = cluster.client(FlareProcess.DEADLINE);
+            ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             Bytes overdue = Bytes.utf8("overdue");
             Bytes leased = Bytes.utf8("leased");
             db.cas().put(overdue, KEY, Expiry.after(Duration.ofMinutes(30)));
