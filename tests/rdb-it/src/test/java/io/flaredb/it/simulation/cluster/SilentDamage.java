@@ -72,6 +72,9 @@ public final class SilentDamage {
                         .anyMatch(each -> !each.getRebuilding())) {
             cluster.world.reached("operator resolves a dispute");
             running.forEach(each -> write(each, damaged, null));
+            // A real operator would remove a lagging peer, which can no longer withdraw its
+            // dissent.
+            cluster.replicas().forEach(each -> each.dispute().decide(0, List.of(), false));
         }
     }
 
