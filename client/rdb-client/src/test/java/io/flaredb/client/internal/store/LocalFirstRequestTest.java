@@ -96,7 +96,7 @@ class LocalFirstRequestTest {
     void unknownOutcomeIsRetriedWithTheSameId() {
         local.completeExceptionally(new OutcomeUnknownException("leadership lost"));
 
-        assertThat(networkId).isCompletedWithValue(localId.join());
+        assertThat(networkId).isCompletedWithValue(localIdWithFingerprint());
         network.complete(WRITTEN);
         assertThat(result).isCompletedWithValue(WRITTEN);
     }
@@ -105,7 +105,7 @@ class LocalFirstRequestTest {
     void slowAttemptIsHedgedWithTheSameIdAndCanStillSucceed() {
         timeOut();
 
-        assertThat(networkId).isCompletedWithValue(localId.join());
+        assertThat(networkId).isCompletedWithValue(localIdWithFingerprint());
         local.complete(WRITTEN);
         assertThat(result).isCompletedWithValue(WRITTEN);
     }
@@ -190,5 +190,9 @@ class LocalFirstRequestTest {
 
     private static RawPutResponse rejection(RegionError.Builder error) {
         return RawPutResponse.newBuilder().setRegionError(error).build();
+    }
+
+    private RequestId localIdWithFingerprint() {
+        return localId.join().toBuilder().setFingerprint(1).build();
     }
 }
