@@ -5,6 +5,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -44,26 +46,51 @@ public final class PrivateFiles {
     }
 
     /**
-     * Closes an existing directory to other accounts, if this process may change its mode.
+     * Closes an existing directory to other accounts. If another account owns it, closes its
+     * entries instead.
      *
      * <p>The group keeps an access that an operator has chosen. That is so with the setgid bit, as
      * in a volume of Kubernetes' {@code fsGroup}, and in a used directory that is closed to others.
      */
-    static void restrict(Path directory, boolean isUsed) {
+    static void restrict(Path directory, boolean isUsed) throws IOException {
         if (!supports(directory, "unix")) {
             return;
         }
-        try {
-            int mode = (int) Files.getAttribute(directory, MODE) & ALL_BITS;
-            boolean keepsGroup = (mode & SETGID) != 0 || (isUsed && (mode & OTHERS) == 0);
-            int restricted = mode & ~(keepsGroup ? OTHERS : GROUP | OTHERS);
-            if (restricted != mode) {
-                Files.setAttribute(directory, MODE, restricted);
-            }
-        } catch (IOException e) { // another account owns it, or its file system has fixed modes
-            LOG.warn(
-                    "cannot close the directory {} to other accounts: {}", directory, e.toString());
+        int mode = modeOf(directory);
+        boolean keepsGroup = (mode & SETGID) != 0 || (isUsed && (mode & OTHERS) == 0);
+        int denied = keepsGroup ? OTHERS : GROUP | OTHERS;
+        if (tryDeny(directory, denied)) {
+            return;
         }
+        List<Path> open = new ArrayList<>();
+        for (Path entry : DataDirectory.list(directory, "*")) {
+            if (!tryDeny(entry, denied)) {
+                open.add(entry);
+            }
+        }
+        if (!open.isEmpty()) {
+            LOG.warn(
+                    "cannot close {} entries of {} to other accounts, such as {}; change the directory's mode",
+                    open.size(),
+                    directory,
+                    open.getFirst().getFileName());
+        }
+    }
+
+    private static boolean tryDeny(Path path, int denied) {
+        try {
+            int mode = modeOf(path);
+            if ((mode & denied) != 0) {
+                Files.setAttribute(path, MODE, mode & ~denied);
+            }
+            return true;
+        } catch (IOException e) { // another account owns it, or its file system has fixed modes
+            return false;
+        }
+    }
+
+    private static int modeOf(Path path) throws IOException {
+        return (int) Files.getAttribute(path, MODE) & ALL_BITS;
     }
 
     private static boolean supports(Path path, String view) {
