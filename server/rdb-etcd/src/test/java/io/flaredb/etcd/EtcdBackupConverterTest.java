@@ -17,7 +17,7 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.verify.BackupCheck.NamespaceConverter;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import org.junit.jupiter.api.Test;
 
 /** Converts records of backup format 1 that the released samples do not have. */

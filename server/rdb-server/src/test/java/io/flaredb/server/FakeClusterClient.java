@@ -14,7 +14,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import java.util.Collection;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;

@@ -1,8 +1,11 @@
 package io.flaredb.cluster;
 
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc;
@@ -41,6 +44,7 @@ final class LossyProxy implements AutoCloseable {
     private final AtomicReference<@Nullable Runnable> beforeDrop = new AtomicReference<>();
 
     private volatile boolean dropsAll;
+    private volatile @Nullable ByteString replacement;
     private final Set<Class<?>> droppedTypes = ConcurrentHashMap.newKeySet();
     private final List<ResolveWriteRequest> resolutions = new CopyOnWriteArrayList<>();
 
@@ -124,6 +128,18 @@ final class LossyProxy implements AutoCloseable {
         dropsAll = true;
     }
 
+    /** Sends another value under the request ID of each CAS put, as a copy of the client would. */
+    void replaceValues(ByteString value) {
+        replacement = value;
+    }
+
+    private <Q> Q replaced(Q request) {
+        ByteString value = replacement;
+        return value != null && request instanceof CasPutRequest
+                ? MessageFields.with(request, "value", value)
+                : request;
+    }
+
     private <Q, R> ServerMethodDefinition<Q, R> forwardToStore(KvMethod<Q, R> method) {
         return forward(
                 store,
@@ -168,7 +184,10 @@ final class LossyProxy implements AutoCloseable {
                         out.onNext(
                                 filter.apply(
                                         ClientCalls.blockingUnaryCall(
-                                                target, method, CallOptions.DEFAULT, request)));
+                                                target,
+                                                method,
+                                                CallOptions.DEFAULT,
+                                                replaced(request))));
                         out.onCompleted();
                     } catch (StatusRuntimeException e) {
                         out.onError(e);

@@ -1,8 +1,10 @@
 package io.flaredb.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasResult;
@@ -150,6 +152,18 @@ class LostResponseTest {
             assertThat(resolve(revocation)).isEqualTo(new WriteOutcome.Written());
         }
         assertThat(direct.cas().get(KEY)).isEmpty();
+    }
+
+    @Test
+    void doesNotResolveAWriteToTheResultOfAnotherWithItsRequestId() {
+        proxy.replaceValues(ByteString.copyFromUtf8("of a copy"));
+        proxy.dropAllWriteResponses();
+        try (FlareDb db = connectWithManualDeadlines()) {
+            CompletableFuture<Long> put = db.cas().async().put(KEY, LARGE_VALUE);
+            expireAfterLostResponses(put);
+
+            assertThatThrownBy(() -> resolve(put)).isInstanceOf(OutcomeUnknownException.class);
+        }
     }
 
     private FlareDb connectWithManualDeadlines() {

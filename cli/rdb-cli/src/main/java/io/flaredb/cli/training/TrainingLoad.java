@@ -14,7 +14,7 @@ import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.NodeServer;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;

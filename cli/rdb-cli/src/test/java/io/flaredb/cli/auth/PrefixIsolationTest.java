@@ -13,18 +13,18 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.lease.LeaseId;
-import io.flaredb.net.HostAndPort;
-import io.flaredb.pd.PdOptions;
-import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.pd.GetActivityRequest;
 import io.flaredb.proto.pd.GetConfigRequest;
@@ -33,25 +33,15 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.region.CheckWritableRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
-import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.address.ServerAddress;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
-import io.flaredb.testcerts.TestCertificates;
-import io.flaredb.testcerts.TestCertificates.Identity;
-import io.flaredb.testlog.PortAllocator;
-import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Queue;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -67,12 +57,8 @@ class PrefixIsolationTest {
     private static final String HIDDEN = "\u00ff\u00ff"; // in ISO 8859-1
     private static final String GRACE = "other/grace@example.com/1";
 
-    private final List<AutoCloseable> opened = new ArrayList<>();
-    private final Queue<Throwable> fatal = new ConcurrentLinkedQueue<>();
     private final MeterRegistry meters = new SimpleMeterRegistry();
-    private TestCertificates certificates;
-    private PlacementDriverServer pd;
-    private StoreServer store;
+    private SecuredStores cluster;
     private FlareDb root;
     private FlareDb app;
     private ManagedChannel appToPd;
@@ -80,45 +66,22 @@ class PrefixIsolationTest {
 
     @BeforeAll
     void start(@TempDir Path directory) {
-        certificates = new TestCertificates(directory.resolve("certs"));
-        Identity node = certificates.node();
-        pd =
-                open(
-                        PlacementDriverServer.start(
-                                HostAndPort.parse(PortAllocator.address()),
-                                directory.resolve("pd"),
-                                PdOptions.defaults().withEnvironment(environment(node)),
-                                fatal::add));
-        store =
-                open(
-                        StoreServer.listen(
-                                directory.resolve("store"),
-                                ServerAddress.of(HostAndPort.parse(PortAllocator.address())),
-                                List.of(pd.address()),
-                                StoreOptions.defaults()
-                                        .withHeartbeatInterval(Duration.ofMillis(100))
-                                        .withEnvironment(
-                                                environment(node).withMeterRegistry(meters)),
-                                List.of(),
-                                fatal::add));
-        store.join();
-        root = connect("root");
+        cluster = new SecuredStores(directory);
+        StoreServer store = cluster.addStore("store", meters);
+        root = cluster.connect("root");
         for (String key : List.of(OWN, ADA, ADELE, GRACE)) {
             root.cluster().splitRegion(utf8(key));
         }
         await().until(() -> root.cluster().regions().size() == 5);
         root.cluster().protectPrefix(utf8("other/tony@example.com/"));
         app = user("app", Permission.READ, Permission.WRITE);
-        appToPd = channel(pd.address(), "app");
-        appToStore = channel(store.address(), "app");
+        appToPd = cluster.channel(cluster.pdAddress(), "app");
+        appToStore = cluster.channel(store.address(), "app");
     }
 
     @AfterAll
     void stop() throws Exception {
-        for (AutoCloseable each : opened.reversed()) {
-            each.close();
-        }
-        assertThat(fatal).isEmpty();
+        cluster.close();
     }
 
     @Test
@@ -173,7 +136,7 @@ class PrefixIsolationTest {
                                                 .build()),
                                 stub.getActivity(GetActivityRequest.getDefaultInstance()),
                                 stub.getConfig(GetConfigRequest.getDefaultInstance())))
-                .allSatisfy(response -> assertThat(response.toString()).doesNotContain("@"));
+                .allSatisfy(response -> assertThat(response.toString()).doesNotContain("other"));
     }
 
     @Test
@@ -201,8 +164,8 @@ class PrefixIsolationTest {
                                                         .setContext(outdated)
                                                         .build())
                                         .getRegionError()))
-                .allSatisfy(
-                        error -> assertThat(error.toString()).contains(OWN).doesNotContain("@"));
+                .allSatisfy(error ->
+                        assertThat(error.toString()).contains(OWN).doesNotContain("other"));
     }
 
     @Test
@@ -211,7 +174,7 @@ class PrefixIsolationTest {
         Bytes left = utf8("app/customers/drop/1");
         Bytes right = utf8("app/customers/zzzz/1");
         Bytes value = utf8("1");
-        ManagedChannel channel = channel(pd.address(), "drop-box");
+        ManagedChannel channel = cluster.channel(cluster.pdAddress(), "drop-box");
         var route = GetRegionRequest.newBuilder().setKey(copyFromUtf8("app/a")).build();
 
         assertThat(PlacementDriverGrpc.newBlockingStub(channel).getRegion(route).toString())
@@ -294,6 +257,47 @@ class PrefixIsolationTest {
     }
 
     @Test
+    void leaseIdsOnBothSidesOfAHiddenBoundaryGetTheSameResponse() {
+        var get =
+                LeaseGetRequest.newBuilder()
+                        .setContext(context(1))
+                        .addLeaseIds(copyFromUtf8("app/customers/zz"));
+        var kv = FlareKvGrpc.newBlockingStub(appToStore);
+
+        assertThat(kv.leaseGet(get.clone().addLeaseIds(copyFromUtf8("other/aaaaaaaaaa")).build()))
+                .isEqualTo(kv.leaseGet(get.addLeaseIds(copyFromUtf8("other/zzzzzzzzzz")).build()));
+    }
+
+    @Test
+    void gapReportsAnExpiredSessionAsARegionDoes() {
+        var id =
+                RequestId.newBuilder()
+                        .setClientId(1)
+                        .setSessionStartMs(System.currentTimeMillis())
+                        .setSequence(1)
+                        .setLowestInFlight(1);
+        var grant =
+                LeaseGrantRequest.newBuilder()
+                        .setContext(gap())
+                        .setRequestId(id)
+                        .setIdPrefix(copyFromUtf8("zzzzzzzz"));
+        var kv = FlareKvGrpc.newBlockingStub(appToStore);
+        assertThat(kv.leaseGrant(grant.setTtlMs(60_000).build()).hasLeaseId()).isTrue();
+
+        assertThat(kv.leaseGrant(grant.setTtlMs(61_000).build()).getRegionError().getKindCase())
+                .isEqualTo(RegionError.KindCase.SESSION_EXPIRED);
+    }
+
+    private RegionContext gap() {
+        var request = GetRegionRequest.newBuilder().setKey(copyFromUtf8("z")).build();
+        var route = PlacementDriverGrpc.newBlockingStub(appToPd).getRegion(request).getRoute();
+        return RegionContext.newBuilder()
+                .setRegionId(route.getRegion().getId())
+                .setRegionEpoch(route.getRegion().getEpoch())
+                .build();
+    }
+
+    @Test
     void cachedRoutesServeTheKeysOfALaterGrant() {
         List<Bytes> keys = List.of(utf8("other/ad/new"), utf8(ADA + "/new"), utf8(ADELE + "/new"));
         FlareDb promoted = user("promoted", Permission.READ);
@@ -366,35 +370,6 @@ class PrefixIsolationTest {
             root.auth().grant(name, permission, utf8("app/"));
         }
         root.auth().createUser(name, name);
-        return connect(name);
-    }
-
-    private FlareDb connect(String user) {
-        Identity identity = certificates.client(user);
-        return open(
-                FlareDb.connect(
-                        pd.address().toString(),
-                        FlareDbOptions.defaults()
-                                .withTimeout(Duration.ofSeconds(30))
-                                .withTls(identity.ca(), identity.cert(), identity.key())));
-    }
-
-    private ManagedChannel channel(HostAndPort address, String user) {
-        ManagedChannel channel =
-                Grpc.newChannelBuilder(
-                                address.toString(), certificates.client(user).channelCredentials())
-                        .build();
-        opened.add(channel::shutdownNow);
-        return channel;
-    }
-
-    private static ServerEnvironment environment(Identity node) {
-        return ServerEnvironment.DEFAULT.withCredentials(
-                node.serverCredentials(), node.channelCredentials());
-    }
-
-    private <T extends AutoCloseable> T open(T resource) {
-        opened.add(resource);
-        return resource;
+        return cluster.connect(name);
     }
 }

@@ -145,7 +145,10 @@ public final class SessionDelta {
         } else {
             table.touch(id, position, this);
         }
-        return known;
+        // The log omits the fingerprint of a resolution, so it must affect only the response.
+        return ClientRequestId.differ(id.fingerprint(), table.fingerprintOf(id))
+                ? table.expired(id)
+                : known;
     }
 
     /** Expires the sessions that were last active before {@code beforeMillis}. */

@@ -1,14 +1,13 @@
 package io.flaredb.rpc.auth;
 
-import com.google.common.collect.Comparators;
-import com.google.protobuf.ByteString;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toRange;
+
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.meta.RegionEpoch;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
@@ -17,42 +16,28 @@ import java.util.Optional;
  * Hides the region boundaries that are keys of other users. Immutable.
  *
  * <p>A value is <i>visible</i> if it lies in one of the caller's readable prefixes or ends one, or
- * if it is empty. In routes, so is any value that is no longer than the prefix of a lease ID, by
- * which every user must be able to route. The caller learns how a boundary orders among the visible
- * values, and nothing else.
+ * if it is empty. The caller learns how a boundary orders among the visible values, and nothing
+ * else.
  *
  * <p>The routes on both sides of a hidden boundary shrink to their visible values. The <i>gap</i>
  * between them has a route without a region, so a store forwards its requests:
  *
  * <pre>
- * regions   ... 7 | other/ada@example.com     8 | other/adele@example.com     9 ...
- * routes    ... 7 | other/ad\0               gap                  | other/ae  9 ...
+ * regions   ... 7        | other/ada@example.com   8 | other/adele@example.com   9 ...
+ * routes    ... 7 | app0\0                       gap                         | own/ 9 ...
  * </pre>
  *
  * <p>Routes that met at a rounded boundary would claim keys of other regions. Once the user may
  * read those keys, a scan on such a cached route would skip them.
  */
 public final class BoundaryMask {
-    /** The epoch of a gap. Version 0 lets every region replace the gap in a client's cache. */
-    public static final RegionEpoch GAP_EPOCH = RegionEpoch.newBuilder().setConfVersion(-1).build();
-
     /** Visible, so that every key can be rounded up. */
     private static final Bytes LAST_KEY = lastKey();
 
     private final PrefixSet prefixes;
-    private final int visibleBytes;
 
-    private BoundaryMask(PrefixSet prefixes, int visibleBytes) {
-        this.prefixes = prefixes;
-        this.visibleBytes = visibleBytes;
-    }
-
-    static BoundaryMask ofRoutes(PrefixSet readable) {
-        return new BoundaryMask(readable, ExpiryLimits.LEASE_ID_PREFIX_BYTES);
-    }
-
-    static BoundaryMask ofListings(PrefixSet readable) {
-        return new BoundaryMask(readable, 0);
+    BoundaryMask(PrefixSet readable) {
+        this.prefixes = readable;
     }
 
     private static Bytes lastKey() {
@@ -68,13 +53,10 @@ public final class BoundaryMask {
     /** Returns the greatest visible value that is not above a key. */
     public Bytes roundDown(Bytes key) {
         KeyRange below = prefixes.floor(key);
-        if (key.size() <= visibleBytes
-                || key.compareTo(LAST_KEY) >= 0
-                || (below != null && below.contains(key))) {
+        if (key.compareTo(LAST_KEY) >= 0 || (below != null && below.contains(key))) {
             return key;
         }
-        Bytes truncated = key.slice(0, visibleBytes);
-        return below == null ? truncated : Comparators.max(truncated, below.endExclusive());
+        return below == null ? Bytes.EMPTY : below.endExclusive();
     }
 
     /** Returns the least visible value that is not below a key. */
@@ -82,10 +64,8 @@ public final class BoundaryMask {
         if (isVisible(key)) {
             return key;
         }
-        Bytes next = KeyRange.startingWith(key.slice(0, visibleBytes)).endExclusive();
-        Bytes rounded = next.isEmpty() ? LAST_KEY : next;
         KeyRange above = prefixes.higher(key);
-        return above == null ? rounded : Comparators.min(rounded, above.startInclusive());
+        return above == null ? LAST_KEY : above.startInclusive();
     }
 
     /** Like {@link #roundUp}, but abbreviates the last key. The result is only for display. */
@@ -108,18 +88,13 @@ public final class BoundaryMask {
 
     /** Returns a region with the range of its route, unless it lies within a gap. */
     public Optional<Region> shrink(Region region) {
-        KeyRange range =
-                shrink(
-                        new KeyRange(
-                                Bytes.wrap(region.getStartKey().toByteArray()),
-                                Bytes.wrap(region.getEndKey().toByteArray())));
+        KeyRange range = shrink(toRange(region.getStartKey(), region.getEndKey()));
         return range.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
                         region.toBuilder()
-                                .setStartKey(
-                                        ByteString.copyFrom(range.startInclusive().unsafeArray()))
-                                .setEndKey(ByteString.copyFrom(range.endExclusive().unsafeArray()))
+                                .setStartKey(toProto(range.startInclusive()))
+                                .setEndKey(toProto(range.endExclusive()))
                                 .build());
     }
 

@@ -22,13 +22,13 @@ public final class Privileges {
 
     private final PrefixSet readable;
     private final PrefixSet writable;
-    private final BoundaryMask routingMask;
+    private final BoundaryMask boundaryMask;
     private final boolean clusterAdmin;
 
     Privileges(List<Grant> grants) {
         readable = keysWith(Permission.PERMISSION_READ, grants);
         writable = keysWith(Permission.PERMISSION_WRITE, grants);
-        routingMask = BoundaryMask.ofRoutes(readable);
+        boundaryMask = new BoundaryMask(readable);
         clusterAdmin =
                 grants.stream().anyMatch(grant -> isAdmin(grant) && grant.getPrefix().isEmpty());
     }
@@ -69,13 +69,8 @@ public final class Privileges {
         return readable.intersect(range);
     }
 
-    /** Returns the mask for routes and region errors. */
-    public BoundaryMask routingMask() {
-        return routingMask;
-    }
-
-    /** Returns the mask for listings, which need not route leases. */
-    public BoundaryMask listingMask() {
-        return BoundaryMask.ofListings(readable);
+    /** Returns the mask for routes, region errors and listings. */
+    public BoundaryMask boundaryMask() {
+        return boundaryMask;
     }
 }

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 class BoundaryMaskTest {
     private static final BoundaryMask MASK =
-            BoundaryMask.ofRoutes(new PrefixSet(List.of(utf8("app/"), utf8("tenants/grace/"))));
+            new BoundaryMask(new PrefixSet(List.of(utf8("app/"), utf8("tenants/grace/"))));
     private static final List<Bytes> KEYS =
             Stream.concat(
                             Stream.of(
@@ -70,8 +70,10 @@ class BoundaryMaskTest {
     @Test
     void gapEndsAtThePrefixesOfTheCaller() {
         assertThat(MASK.gapAround(utf8("tenants/ada/1")))
-                .isEqualTo(new KeyRange(utf8("tenants/\0"), utf8("tenants/grace/")));
-        assertThat(MASK.gapAround(utf8("tenants/tony/1")))
-                .isEqualTo(new KeyRange(utf8("tenants/grace0\0"), utf8("tenants0")));
+                .isEqualTo(new KeyRange(utf8("app0\0"), utf8("tenants/grace/")));
+        assertThat(MASK.gapAround(utf8("ada@example.com")))
+                .isEqualTo(new KeyRange(utf8("\0"), utf8("app/")));
+        assertThat(MASK.gapAround(utf8("tenants/tony/1")).endExclusive().toByteArray())
+                .containsOnly(0xff);
     }
 }

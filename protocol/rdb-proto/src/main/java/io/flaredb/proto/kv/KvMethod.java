@@ -1,6 +1,7 @@
 package io.flaredb.proto.kv;
 
 import io.flaredb.proto.kv.BatchCommand.RequestCase;
+import io.flaredb.proto.meta.RegionEpoch;
 import io.grpc.MethodDescriptor;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -29,6 +30,12 @@ public final class KvMethod<Q, R> {
      * the response to a permitted request is RegionNotFound.
      */
     public static final long AUTHORIZE_ONLY = -1;
+
+    /**
+     * The epoch of a gap, which is the route between boundaries that its user may not see. Version
+     * 0 lets every region replace the gap in a client's cache.
+     */
+    public static final RegionEpoch GAP_EPOCH = RegionEpoch.newBuilder().setConfVersion(-1).build();
 
     // Filled by the constructor during class initialization, so these must precede the constants.
     private static final List<KvMethod<?, ?>> ALL = new ArrayList<>();
@@ -477,5 +484,10 @@ public final class KvMethod<Q, R> {
     @Override
     public String toString() {
         return name();
+    }
+
+    /** Returns whether a request follows the route of a gap, which must act as one region. */
+    public static boolean isInGap(RegionContext context) {
+        return context.getRegionId() == 0 && context.getRegionEpoch().equals(GAP_EPOCH);
     }
 }

@@ -19,7 +19,7 @@ import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.kv.transaction.BlockedException;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

@@ -15,7 +15,7 @@ import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.verify.BackupCheck;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.storage.DataCorruptionException;
 import java.util.ArrayList;
 import java.util.Arrays;

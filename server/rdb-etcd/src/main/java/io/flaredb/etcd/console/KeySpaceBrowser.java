@@ -22,7 +22,7 @@ import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeasePage;
 import io.flaredb.etcd.proto.LeasePageRequest;
 import io.flaredb.etcd.proto.RangeRequest;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.proxy.KvProxy;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import org.jspecify.annotations.Nullable;
 
 /**

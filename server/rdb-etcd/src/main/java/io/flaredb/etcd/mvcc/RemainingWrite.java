@@ -11,7 +11,7 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;

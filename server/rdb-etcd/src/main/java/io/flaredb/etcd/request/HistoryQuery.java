@@ -14,7 +14,7 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;

@@ -18,7 +18,7 @@ import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.lease.LeaseRecord;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.region.LargeWriteWaitList.Scheduling;

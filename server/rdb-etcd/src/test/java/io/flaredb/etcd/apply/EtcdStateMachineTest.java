@@ -69,7 +69,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.backup.BackupManifest;
 import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.region.LargeWriteWaitList.Scheduling;

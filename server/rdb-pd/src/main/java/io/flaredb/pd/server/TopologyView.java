@@ -1,13 +1,14 @@
 package io.flaredb.pd.server;
 
-import static io.flaredb.rpc.ByteStrings.toBytes;
-import static io.flaredb.rpc.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toBytes;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.RegionRoute;
@@ -29,7 +30,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
 
     /** Returns the route that contains a key, which may be that of a gap. */
     Optional<RegionRoute> route(Bytes key) {
-        BoundaryMask mask = caller.routingMask();
+        BoundaryMask mask = caller.boundaryMask();
         return driver.route(mask.roundDown(key))
                 .map(route ->
                         shrink(route)
@@ -44,7 +45,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
                         Region.newBuilder()
                                 .setStartKey(toProto(range.startInclusive()))
                                 .setEndKey(toProto(range.endExclusive()))
-                                .setEpoch(BoundaryMask.GAP_EPOCH)
+                                .setEpoch(KvMethod.GAP_EPOCH)
                                 .addAllPeers(neighbor.getRegion().getPeersList()))
                 .addAllStores(neighbor.getStoresList())
                 .build();
@@ -52,7 +53,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
 
     /** Returns the first routes that overlap a range, without the gaps. */
     List<RegionRoute> routes(KeyRange range, int limit) {
-        BoundaryMask mask = caller.routingMask();
+        BoundaryMask mask = caller.boundaryMask();
         List<RegionRoute> routes = new ArrayList<>();
         Bytes next = mask.roundDown(range.startInclusive());
         do {
@@ -72,7 +73,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
     }
 
     private Optional<RegionRoute> shrink(RegionRoute route) {
-        return caller.routingMask()
+        return caller.boundaryMask()
                 .shrink(route.getRegion())
                 .map(region -> route.toBuilder().setRegion(region).build());
     }
@@ -84,7 +85,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
      * @param startRegionId replaces the start of the range unless it is 0
      */
     List<RegionRoute> listing(KeyRange range, long startRegionId, int limit) {
-        BoundaryMask mask = caller.listingMask();
+        BoundaryMask mask = caller.boundaryMask();
         Bytes start =
                 startRegionId == 0
                         ? mask.roundDown(range.startInclusive())
@@ -117,7 +118,7 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
     }
 
     private ByteString roundUp(ByteString boundary) {
-        return toProto(caller.listingMask().display(toBytes(boundary)));
+        return toProto(caller.boundaryMask().display(toBytes(boundary)));
     }
 
     /** Omits the protected prefixes and initial split keys that the caller may not read. */

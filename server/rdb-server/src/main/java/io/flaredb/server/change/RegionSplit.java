@@ -7,7 +7,7 @@ import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;

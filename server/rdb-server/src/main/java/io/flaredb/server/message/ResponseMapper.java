@@ -1,6 +1,6 @@
 package io.flaredb.server.message;
 
-import static io.flaredb.rpc.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.CommandResult;

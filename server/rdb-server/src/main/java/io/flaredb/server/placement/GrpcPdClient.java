@@ -30,7 +30,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.grpc.ChannelCredentials;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;

@@ -1,6 +1,6 @@
 package io.flaredb.server.proxy;
 
-import static io.flaredb.rpc.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;

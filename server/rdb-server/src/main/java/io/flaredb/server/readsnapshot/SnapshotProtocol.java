@@ -13,7 +13,7 @@ import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;

@@ -1,13 +1,14 @@
 package io.flaredb.server.request;
 
-import static io.flaredb.rpc.ByteStrings.toBytes;
-import static io.flaredb.rpc.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toBytes;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.KeyNotInRegion;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.RegionContext;
@@ -41,7 +42,7 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
     boolean mustForward(String method, Object request, RegionContext target, KeyScope scope) {
         boolean namesRegion = target.getRegionId() != 0;
         List<Bytes> keys = routingKeys(request, scope);
-        if (!namesRegion && target.getRegionEpoch().equals(BoundaryMask.GAP_EPOCH)) {
+        if (KvMethod.isInGap(target)) {
             rejectIfVisible(keys.isEmpty() ? scope.firstKey() : keys.getFirst());
         }
         Privileges privileges = privileges();
@@ -49,12 +50,14 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
             return !namesRegion;
         }
         for (Bytes key : keys) {
-            if (key.size() <= ExpiryLimits.LEASE_ID_BYTES || isRoutable(key, target)) {
+            if (isRoutable(key, target)) {
                 continue;
             }
-            // A region's sessions would tell the sender whether two keys are in that region.
+            // A region's sessions would tell the sender whether two keys are in that region. Lease
+            // IDs need no permission.
             if ((scope instanceof KeyScope.Anchored
                             || scope instanceof KeyScope.Routing(KeyScope.Keys _))
+                    && key.size() > ExpiryLimits.LEASE_ID_BYTES
                     && !privileges.allows(KeyAccess.WRITE, key)) {
                 throw authorizer.forbid(
                         method, sender, "needs a permission for the key %s".formatted(key));
@@ -77,6 +80,7 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
         }
         return switch (scope) {
             case KeyScope.Keys(var keys) -> keys;
+            case KeyScope.Routing(KeyScope.Keys(var keys)) -> keys;
             case KeyScope.Routing _, KeyScope.Anchored _ -> List.of(scope.firstKey());
             // The bounds of an empty range can lie outside the permitted prefixes.
             case KeyScope.WholeRange(var range) ->
@@ -130,20 +134,17 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
 
     /** Removes the store and the region of a hidden key from the message of a timeout. */
     RequestFailure maskForwarded(Object request, KeyScope scope, RequestFailure failure) {
-        boolean hasHiddenKey =
-                routingKeys(request, scope).stream()
-                        .anyMatch(key ->
-                                key.size() > ExpiryLimits.LEASE_ID_BYTES && !mask().isVisible(key));
+        boolean hasHiddenKey = !routingKeys(request, scope).stream().allMatch(mask()::isVisible);
         return hasHiddenKey && failure.code() == RequestFailure.Code.UNAVAILABLE
                 ? new RequestFailure(
                         failure.code(),
-                        "a region of the range has not served the request in time; retry",
+                        "a region has not served the request in time; retry, or run 'flaredb cluster health'",
                         failure.cause())
                 : failure;
     }
 
     private BoundaryMask mask() {
-        return privileges().routingMask();
+        return privileges().boundaryMask();
     }
 
     private Privileges privileges() {

@@ -3,6 +3,7 @@ package io.flaredb.server.request;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
@@ -11,6 +12,7 @@ import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.WriteFingerprint;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
@@ -203,17 +205,21 @@ public final class KvHandler {
                     needsFingerprint
                             ? MessageFields.withRequestId(request, operation.id())
                             : request;
-            forward(method, withoutRegion(forwarded, target), operation, inFlight, guard);
+            forward(method, intoGap(forwarded, target), operation, inFlight, guard);
         } else {
             executeInRegion(target, operation, inFlight, guard);
         }
     }
 
-    private static <Q> Q withoutRegion(Q request, RegionContext target) {
+    private static <Q> Q intoGap(Q request, RegionContext target) {
         return target.getRegionId() == 0
                 ? request
                 : MessageFields.withContext(
-                        request, target.toBuilder().clearRegionId().clearRegionEpoch().build());
+                        request,
+                        target.toBuilder()
+                                .clearRegionId()
+                                .setRegionEpoch(KvMethod.GAP_EPOCH)
+                                .build());
     }
 
     /**
@@ -349,7 +355,14 @@ public final class KvHandler {
                         },
                         failure -> {
                             ended.set(true);
-                            inFlight.fail(guard.maskForwarded(request, operation.scope(), failure));
+                            if (failure.cause() instanceof SessionExpiredException expired
+                                    && KvMethod.isInGap(method.context(request))) {
+                                inFlight.fail(
+                                        RegionErrors.sessionExpired(expired.minSessionStartMs()));
+                            } else {
+                                inFlight.fail(
+                                        guard.maskForwarded(request, operation.scope(), failure));
+                            }
                         }));
     }
 

@@ -236,7 +236,7 @@ public final class RegionService extends FlareRegionImplBase {
     @Override
     public void checkWritable(
             CheckWritableRequest request, StreamObserver<CheckWritableResponse> out) {
-        BoundaryMask mask = access.privilegesOrNone(CallerIdentity.current()).routingMask();
+        BoundaryMask mask = access.privilegesOrNone(CallerIdentity.current()).boundaryMask();
         runBlocking(
                 request,
                 request.getContext().getClusterId(),

@@ -106,7 +106,7 @@ public final class WatchService implements BindableService {
         public void send(R response) {
             if (response instanceof WatchRegionResponse region && region.hasRegionError()) {
                 errors.reject(region.getRegionError());
-                BoundaryMask mask = access.privilegesOrNone(sender).routingMask();
+                BoundaryMask mask = access.privilegesOrNone(sender).boundaryMask();
                 call.onNext(
                         (R)
                                 region.toBuilder()

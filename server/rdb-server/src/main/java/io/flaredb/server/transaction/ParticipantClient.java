@@ -1,6 +1,6 @@
 package io.flaredb.server.transaction;
 
-import static io.flaredb.rpc.ByteStrings.toProto;
+import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;

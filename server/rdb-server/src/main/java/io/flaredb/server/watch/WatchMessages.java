@@ -7,7 +7,7 @@ import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.history.HistoryEvent;
 import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.server.request.RequestFailure;

@@ -11,7 +11,7 @@ import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.nio.file.Path;

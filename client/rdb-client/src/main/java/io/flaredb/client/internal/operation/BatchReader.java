@@ -30,6 +30,7 @@ import java.util.function.Function;
 /**
  * Sends a request for a list of keys or lease IDs to their regions.
  *
+ * @param template the request without its context and its list
  * @param keysField the field of the request that has the list
  * @param decoder converts a response, given the keys that were requested
  * @param <V> the result for one key
@@ -37,6 +38,7 @@ import java.util.function.Function;
 public record BatchReader<Q, R, V>(
         KvSender kv,
         KvMethod<Q, R> method,
+        Q template,
         String keysField,
         BiFunction<List<Bytes>, R, Part<V>> decoder,
         Deadline deadline) {
@@ -70,7 +72,8 @@ public record BatchReader<Q, R, V>(
                             .forEach(entry -> found.put(toBytes(keyOf.apply(entry)), entry));
                     return new Part<>(requested.subList(0, done), found);
                 };
-        return new BatchReader<>(kv, method, "keys", decoder, deadline);
+        Q empty = MessageFields.empty(method.descriptor().getRequestMarshaller());
+        return new BatchReader<>(kv, method, empty, "keys", decoder, deadline);
     }
 
     /** Validates and reads the keys. Returns those that exist, in the order of {@code keys}. */
@@ -118,9 +121,8 @@ public record BatchReader<Q, R, V>(
     }
 
     private Q request(RegionRef region, List<Bytes> keys) {
-        Q empty = MessageFields.empty(method.descriptor().getRequestMarshaller());
         return MessageFields.with(
-                MessageFields.withContext(empty, region.context()),
+                MessageFields.withContext(template, region.context()),
                 keysField,
                 Lists.transform(keys, KvMessageMapper::toProto));
     }

@@ -2,6 +2,8 @@ package io.flaredb.client.internal.operation;
 
 import com.google.common.collect.Comparators;
 import com.google.common.collect.Lists;
+import com.google.common.collect.Maps;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbOptions;
@@ -12,7 +14,10 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.Supplier;
 
 /** Sends the requests of automatically renewed leases, with one renewal per region. Thread-safe. */
@@ -55,26 +60,33 @@ public final class KeepAliveSender implements LeaseTransport {
     }
 
     private void renewBatch(List<LeaseId> ids, Deadline deadline, RenewalListener listener) {
+        Map<Bytes, LeaseId> unreported =
+                new ConcurrentHashMap<>(Maps.uniqueIndex(ids, LeaseId::bytes));
+        BiConsumer<Bytes, Long> onRenewed =
+                (id, ttlMs) -> {
+                    LeaseId lease = unreported.remove(id);
+                    if (lease != null) {
+                        listener.onResponse(lease, ttlMs != 0);
+                    }
+                };
         runner.start(
                         "lease_keep_alive",
                         deadline,
                         shared ->
                                 new LeaseRequests(kv, shared)
-                                        .keepAlive(ids.stream().map(LeaseId::bytes).toList()))
-                .whenComplete((ttls, error) -> {
-                    if (error != null && ids.size() > 1 && isPermissionDenied(error)) {
+                                        .keepAlive(Lists.transform(ids, LeaseId::bytes), onRenewed))
+                .whenComplete((done, error) -> {
+                    List<LeaseId> failed =
+                            ids.stream()
+                                    .filter(id -> unreported.remove(id.bytes()) != null)
+                                    .toList();
+                    if (error != null && failed.size() > 1 && isPermissionDenied(error)) {
                         // One lease of another user fails the whole request. Bisection isolates it.
-                        int middle = ids.size() / 2;
-                        renewBatch(ids.subList(0, middle), deadline, listener);
-                        renewBatch(ids.subList(middle, ids.size()), deadline, listener);
-                        return;
-                    }
-                    for (int i = 0; i < ids.size(); i++) {
-                        if (error == null) {
-                            listener.onResponse(ids.get(i), ttls.get(i) != 0);
-                        } else {
-                            listener.onFailure(ids.get(i));
-                        }
+                        int middle = failed.size() / 2;
+                        renewBatch(failed.subList(0, middle), deadline, listener);
+                        renewBatch(failed.subList(middle, failed.size()), deadline, listener);
+                    } else {
+                        failed.forEach(listener::onFailure);
                     }
                 });
     }

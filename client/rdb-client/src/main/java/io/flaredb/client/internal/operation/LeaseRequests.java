@@ -14,10 +14,10 @@ import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.LeaseGetResponse;
+import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseGrantResponse;
-import io.flaredb.proto.kv.LeaseKeepAliveResponse;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseListRequest;
@@ -60,18 +60,29 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
 
     /** Renews leases. Returns the TTL of each in milliseconds, or 0 if the lease has ended. */
     public CompletableFuture<List<Long>> keepAlive(List<Bytes> ids) {
-        return inOrder(
-                ids, perLease(KvMethod.LEASE_KEEP_ALIVE, LeaseKeepAliveResponse::getTtlMsList));
+        return inOrder(ids, renewals());
+    }
+
+    /** Renews distinct leases, and reports each TTL as soon as its region has responded. */
+    public CompletableFuture<Void> keepAlive(List<Bytes> ids, BiConsumer<Bytes, Long> each) {
+        return renewals().readAll(ids, each);
     }
 
     /** Returns the state of each lease. */
     public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
-        return inOrder(ids, perLease(KvMethod.LEASE_GET, LeaseGetResponse::getLeasesList));
+        return inOrder(ids, statuses());
     }
 
     /** Reports the state of each lease as soon as its region has responded. */
     public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
-        return perLease(KvMethod.LEASE_GET, LeaseGetResponse::getLeasesList).readAll(ids, each);
+        return statuses().readAll(ids, each);
+    }
+
+    /** Ends a lease without waiting for the deletion of its keys. */
+    public CompletableFuture<LeaseRevokeResponse> end(Bytes id) {
+        var request = LeaseRevokeRequest.newBuilder().setLeaseId(toProto(id)).build();
+        return kv.write(
+                KvMethod.LEASE_REVOKE, List.of(id), request, LeaseRequests::outcomeOf, deadline);
     }
 
     /** Ends a lease, and then deletes its keys in all regions, even if it had already ended. */
@@ -81,15 +92,7 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
 
     /** Like {@link #revoke(Bytes)}, but waits only for the keys in a range. */
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
-        var request = LeaseRevokeRequest.newBuilder().setLeaseId(toProto(id)).build();
-        var write =
-                kv.write(
-                        KvMethod.LEASE_REVOKE,
-                        List.of(id),
-                        request,
-                        LeaseRequests::outcomeOf,
-                        deadline);
-        return Futures.mapFailure(write, failure -> releasingOnResolve(id, keys, failure))
+        return Futures.mapFailure(end(id), failure -> releasingOnResolve(id, keys, failure))
                 .thenCompose(response ->
                         releaseEnded(id, keys, outcomeOf(response)).thenApply(outcome -> response));
     }
@@ -179,18 +182,29 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                         keys -> keys.stream().limit(limit).map(KvMessageMapper::toBytes).toList());
     }
 
-    /** Returns the reader of an RPC that has one result for each of its lease IDs. */
-    private <Q, R, T> BatchReader<Q, R, T> perLease(
-            KvMethod<Q, R> method, Function<R, List<T>> results) {
+    private BatchReader<?, ?, Long> renewals() {
         return new BatchReader<>(
                 kv,
-                method,
+                KvMethod.LEASE_KEEP_ALIVE,
+                LeaseKeepAliveRequest.newBuilder().setAllowPartial(true).build(),
                 "lease_ids",
-                (ids, response) -> byId(ids, results.apply(response)),
+                (ids, response) -> byId(ids, response.getTtlMsList(), response.getPendingList()),
                 deadline);
     }
 
-    private static <T> BatchReader.Part<T> byId(List<Bytes> ids, List<T> values) {
+    private BatchReader<?, ?, LeaseStatus> statuses() {
+        return new BatchReader<>(
+                kv,
+                KvMethod.LEASE_GET,
+                LeaseGetRequest.getDefaultInstance(),
+                "lease_ids",
+                (ids, response) -> byId(ids, response.getLeasesList(), List.of()),
+                deadline);
+    }
+
+    /** Pairs lease IDs with their results, except at the pending positions. */
+    private static <T> BatchReader.Part<T> byId(
+            List<Bytes> ids, List<T> values, List<Integer> pending) {
         if (values.size() != ids.size()) {
             throw new CorruptionException(
                     "the store returned "
@@ -203,7 +217,8 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
         for (int i = 0; i < ids.size(); i++) {
             found.put(ids.get(i), values.get(i));
         }
-        return new BatchReader.Part<>(ids, found);
+        pending.forEach(position -> found.remove(ids.get(position)));
+        return new BatchReader.Part<>(List.copyOf(found.keySet()), found);
     }
 
     private static <T> CompletableFuture<List<T>> inOrder(

@@ -13,7 +13,6 @@ import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -50,7 +49,7 @@ record IdempotentWriter(
         private final KvWrite<Q, R, T> write;
         private final RetryState state;
         private final @Nullable RequestId callerId;
-        private RegionContext sentContext = RegionContext.getDefaultInstance();
+        private @Nullable Q sent; // the last attempt
         private @Nullable RequestTicket
                 ticket; // null until the region is known, and with a caller's ID
 
@@ -71,7 +70,7 @@ record IdempotentWriter(
 
         private CompletableFuture<R> send(Route route) {
             Q request = write.request().apply(route, requestId(route));
-            sentContext = write.method().context(request);
+            sent = request;
             return leaderSender
                     .stores()
                     .attempt(
@@ -133,7 +132,7 @@ record IdempotentWriter(
                                 : new WriteResolver(
                                         leaderSender,
                                         write,
-                                        sentContext,
+                                        Objects.requireNonNull(sent),
                                         ticket(),
                                         state.deadline()));
             }

@@ -252,7 +252,10 @@ record StoreRpcClient(
         }
 
         private long probedRegion() {
-            return route.isStaleRead() ? LivenessProbe.ANY_REPLICA : route.regionId();
+            if (route.isStaleRead()) {
+                return LivenessProbe.ANY_REPLICA;
+            }
+            return route.isGap() ? LivenessProbe.FORWARDED : route.regionId();
         }
 
         private void onAttemptTimeout(UnaryCall<R> call) {
@@ -413,6 +416,8 @@ record StoreRpcClient(
             state.recordAttemptTimeout();
             if (!isResponsive) {
                 onUnresponsive(route, waitedNanos, state.deadline());
+            } else if (route.isGap()) {
+                locator.switchReplica(route); // the store may be cut off from the leader
             }
         } else if (!timedOut && isTransportFailure(classified)) {
             health.markFailed(route.storeId(), state.deadline().timeoutNanos());

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.remote;
 
+import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.OutcomeUnknownException;
@@ -15,6 +16,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.WriteFingerprint;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -31,6 +33,7 @@ final class WriteResolver
     private final boolean commit;
     private final RegionContext user;
     private final RequestTicket ticket;
+    private final long fingerprint;
     private final Deadline deadline;
     private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
     private volatile @Nullable WriteOutcome outcome;
@@ -38,14 +41,13 @@ final class WriteResolver
     /**
      * Creates a resolver.
      *
-     * @param sentContext the context of an attempt; it names the user who owns a forwarded write's
-     *     session
+     * @param sent the request of an attempt
      * @param deadline the write's deadline; each lookup gets the same timeout again
      */
-    WriteResolver(
+    <Q> WriteResolver(
             RegionRequestSender leaderSender,
-            KvWrite<?, ?, ?> write,
-            RegionContext sentContext,
+            KvWrite<Q, ?, ?> write,
+            Q sent,
             RequestTicket ticket,
             Deadline deadline) {
         this.leaderSender = leaderSender;
@@ -54,12 +56,17 @@ final class WriteResolver
                 write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
         this.key = write.routingKey();
         this.commit = write.method() == KvMethod.COMMIT;
+        // The user owns the session of a forwarded write.
+        RegionContext sentContext = write.method().context(sent);
         this.user =
                 RegionContext.newBuilder()
                         .setOnBehalfOf(sentContext.getOnBehalfOf())
                         .setOnBehalfOfTokenId(sentContext.getOnBehalfOfTokenId())
                         .build();
         this.ticket = ticket;
+        this.fingerprint =
+                WriteFingerprint.addTo(ticket.id(), write.method(), (Message) sent)
+                        .getFingerprint();
         this.deadline = deadline;
     }
 
@@ -87,7 +94,7 @@ final class WriteResolver
         var request =
                 ResolveWriteRequest.newBuilder()
                         .setContext(region.context().toBuilder().mergeFrom(user))
-                        .setRequestId(ticket.id())
+                        .setRequestId(ticket.id().toBuilder().setFingerprint(fingerprint))
                         .setLease(leaseWrite)
                         .setCommit(commit);
         // A deleted range may start at an invalid key, such as the empty one.

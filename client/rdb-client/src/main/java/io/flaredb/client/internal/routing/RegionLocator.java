@@ -303,8 +303,7 @@ public final class RegionLocator {
         lookUp(route.range().startInclusive(), Deadline.after(lookupTimeout))
                 // A route from before a revocation can start in a gap, which does not replace it.
                 .thenCompose(found ->
-                        found.regionId() == 0
-                                        && route.range().contains(found.range().endExclusive())
+                        found.isGap() && route.range().contains(found.range().endExclusive())
                                 ? lookUp(
                                         found.range().endExclusive(), Deadline.after(lookupTimeout))
                                 : CompletableFuture.completedFuture(found))
@@ -340,7 +339,10 @@ public final class RegionLocator {
                 && !health.isSuspect(reported, region.getId())) {
             return reported;
         }
-        Route previous = cache.ofRegion(region.getId());
+        Route previous =
+                region.getId() == 0 // all gaps have this ID
+                        ? cache.find(KvMessageMapper.toBytes(region.getStartKey()))
+                        : cache.ofRegion(region.getId());
         if (previous != null && previous.isPeer(region) && !isSuspect(previous)) {
             return previous.storeId();
         }

@@ -75,4 +75,9 @@ public record Route(
     public String store() {
         return "store " + Long.toUnsignedString(storeId) + " at " + address;
     }
+
+    /** Returns whether the range has hidden boundaries, so that the store forwards its requests. */
+    public boolean isGap() {
+        return regionId() == 0;
+    }
 }

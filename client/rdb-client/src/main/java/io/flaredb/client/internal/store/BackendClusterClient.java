@@ -107,13 +107,15 @@ public final class BackendClusterClient implements ClusterClient {
                 sender = ContextSender.withPriority(sender, () -> priority);
             }
             if (!needsValidation(method, method.context(request))) {
-                return new ForwardedRequest(sender, deadline, limit).start(method, request);
+                return new ForwardedRequest(sender, deadline, limit, timer).start(method, request);
             }
             return new ConsistentReader(sender, user, snapshots, readRetries, ClientMetrics.NONE)
                     .read(
                             sender,
                             () -> deadline,
-                            kv -> new ForwardedRequest(kv, deadline, limit).start(method, request));
+                            kv ->
+                                    new ForwardedRequest(kv, deadline, limit, timer)
+                                            .start(method, request));
         });
     }
 

@@ -27,6 +27,7 @@ import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchRequest;
@@ -64,7 +65,10 @@ import io.flaredb.proto.kv.VersionedEntry;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.ToLongFunction;
@@ -74,8 +78,13 @@ import org.jspecify.annotations.Nullable;
  * Executes one validated request with the Java client's operations, and builds the response that a
  * single region with all keys would give.
  */
-record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
+record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Timer timer) {
     private static final SecureRandom RANDOM = new SecureRandom();
+
+    /**
+     * A partial renewal waits for this fraction of its timeout, so it precedes a hedged attempt.
+     */
+    private static final int PARTIAL_RENEWAL_DIVISOR = 10;
 
     /** Starts the request. Every operation that is not listed here has one key. */
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
@@ -122,10 +131,10 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                         new RangeDeleter(kv, delete, deadline).delete(rangeOf(request)), method);
             }
             case LeaseGrantRequest grant -> leases.grant(idPrefix(grant), grant.getTtlMs());
-            case LeaseKeepAliveRequest keepAlive ->
-                    leases.keepAlive(toKeys(keepAlive.getLeaseIdsList()))
-                            .thenApply(ttls ->
-                                    LeaseKeepAliveResponse.newBuilder().addAllTtlMs(ttls).build());
+            case LeaseKeepAliveRequest keepAlive -> keepAlive(leases, keepAlive);
+            // A client that follows routes deletes the keys itself, in the range that it needs.
+            case LeaseRevokeRequest revoke when KvMethod.isInGap(revoke.getContext()) ->
+                    leases.end(toBytes(revoke.getLeaseId()));
             case LeaseRevokeRequest revoke -> leases.revoke(toBytes(revoke.getLeaseId()));
             case LeaseGetRequest get ->
                     leases.get(toKeys(get.getLeaseIdsList()))
@@ -142,6 +151,37 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
             case ResolveWriteRequest resolve -> resolve(resolve);
             default -> sendByKey(kv, method, request, deadline);
         };
+    }
+
+    private CompletableFuture<LeaseKeepAliveResponse> keepAlive(
+            LeaseRequests leases, LeaseKeepAliveRequest request) {
+        List<Bytes> ids = toKeys(request.getLeaseIdsList());
+        Map<Bytes, Long> ttls = new ConcurrentHashMap<>();
+        CompletableFuture<Void> due =
+                leases.keepAlive(ids.stream().distinct().toList(), ttls::put).copy();
+        if (request.getAllowPartial()) {
+            long waitNanos = Math.max(1, deadline.timeoutNanos() / PARTIAL_RENEWAL_DIVISOR);
+            timer.poll(
+                    due,
+                    waitNanos,
+                    () -> ttls.isEmpty() ? waitNanos : 0,
+                    () -> {
+                        if (!ttls.isEmpty()) { // the timer may have been closed
+                            due.complete(null);
+                        }
+                    });
+        }
+        return due.thenApply(_ -> {
+            var response = LeaseKeepAliveResponse.newBuilder();
+            for (Bytes id : ids) {
+                Long ttlMs = ttls.get(id);
+                if (ttlMs == null) {
+                    response.addPending(response.getTtlMsCount());
+                }
+                response.addTtlMs(Objects.requireNonNullElse(ttlMs, 0L));
+            }
+            return response.build();
+        });
     }
 
     private static <R> CompletableFuture<R> emptyAfter(

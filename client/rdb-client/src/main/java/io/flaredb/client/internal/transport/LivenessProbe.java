@@ -30,6 +30,12 @@ public final class LivenessProbe {
      */
     public static final long ANY_REPLICA = 0;
 
+    /**
+     * Replaces the region ID of a request that the store forwards. No store confirms it, because a
+     * responsive store may be unable to reach the leader.
+     */
+    public static final long FORWARDED = -1;
+
     private static final long PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
     private static final long PEAK_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(15);
     private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);

@@ -16,9 +16,11 @@ import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RegionRoute;
 import io.grpc.BindableService;
 import io.grpc.Context;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -73,6 +75,30 @@ class SlowStoreTest extends ReplicatedFixture {
         assertThat(store.streams).hasValue(1);
         assertThat(storeServer.connections).hasValue(1);
         assertThat(second.calls() + third.calls()).isZero();
+    }
+
+    @Test
+    void lateRequestInAGapGoesToAnotherStoreAlthoughTheFirstResponds() {
+        serve(store);
+        RegionRoute.Builder gap = placement.routes.getFirst().toBuilder().clearLeader();
+        gap.getRegionBuilder().setId(0).setEpoch(KvMethod.GAP_EPOCH);
+        placement.routes = List.of(gap.build());
+        leadership.leads = false;
+        second.fromNowOn(new Step.Respond());
+        third.fromNowOn(new Step.Respond());
+        db.raw().get(KEY);
+        deadlines.hedge();
+        store.then(new Step.RespondAfter(respond));
+
+        var put = db.raw().async().put(KEY, VALUE);
+        await().until(() -> !store.ids.isEmpty());
+        await().until(() -> {
+            db.raw().get(KEY);
+            return put.isDone();
+        });
+
+        assertThat(put).isCompleted();
+        assertThat(store.ids).hasSize(1);
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
@@ -52,9 +53,11 @@ class ForwardedRequestTest {
                         return true;
                     }
                 };
-        new ForwardedRequest(new DenyingSender(attempts, reason), deadline, page)
-                .start(KvMethod.RESOLVE_WRITE, ResolveWriteRequest.getDefaultInstance())
-                .join();
+        try (Timer timer = new Timer("test")) {
+            new ForwardedRequest(new DenyingSender(attempts, reason), deadline, page, timer)
+                    .start(KvMethod.RESOLVE_WRITE, ResolveWriteRequest.getDefaultInstance())
+                    .join();
+        }
     }
 
     private record DenyingSender(int attempts, Reason reason) implements KvSender {

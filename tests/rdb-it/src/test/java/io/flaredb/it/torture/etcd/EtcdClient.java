@@ -25,7 +25,7 @@ import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.it.torture.verdict.ThreadDiagnostics;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;

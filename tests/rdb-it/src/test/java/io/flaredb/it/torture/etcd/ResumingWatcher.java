@@ -8,7 +8,7 @@ import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchProgressRequest;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
-import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusException;
 import io.grpc.stub.BlockingClientCall;

@@ -1,4 +1,4 @@
-package io.flaredb.server.request;
+package io.flaredb.proto.kv;
 
 import com.google.common.hash.Funnels;
 import com.google.common.hash.Hasher;
@@ -6,8 +6,6 @@ import com.google.common.hash.Hashing;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
-import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RequestId;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -20,7 +18,7 @@ import java.util.concurrent.ConcurrentHashMap;
  * Hashes a write, so that a region can distinguish a retry from another write under the same
  * request ID. The hash is stored, so it must not change between releases.
  */
-final class WriteFingerprint {
+public final class WriteFingerprint {
     /** The fields that do not change what a request writes. A retry may change them. */
     private static final Set<String> IGNORED =
             Set.of("context", "request_id", "priority", "want_current_value");
@@ -31,7 +29,7 @@ final class WriteFingerprint {
     private WriteFingerprint() {}
 
     /** Returns the ID of a request with the request's fingerprint, which is never 0. */
-    static RequestId addTo(RequestId id, KvMethod<?, ?> method, Message request) {
+    public static RequestId addTo(RequestId id, KvMethod<?, ?> method, Message request) {
         Message.Builder content = request.toBuilder();
         IGNORED_BY_TYPE
                 .computeIfAbsent(request.getDescriptorForType(), WriteFingerprint::ignoredFields)

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.bytes;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
