@@ -10,8 +10,8 @@ import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
-import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
@@ -21,6 +21,7 @@ import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.change.ReplicaFlusher;
 import io.flaredb.server.change.ReplicaReconciler;
 import io.flaredb.server.change.StoreAdminClient;
+import io.flaredb.server.checkpoint.DisputeFiles;
 import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.consistency.ConsistencyChecker;
@@ -136,6 +137,7 @@ final class StoreRuntime {
                         regions,
                         lifecycle,
                         storeAdmin,
+                        new DisputeFiles(node.dataDir, engine::checkDirectoryNotReplaced),
                         options.consistencyCheckPeriod(),
                         environment.newMetricGroup(),
                         heartbeats::trigger);

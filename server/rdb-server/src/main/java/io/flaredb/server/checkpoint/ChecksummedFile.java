@@ -79,6 +79,20 @@ record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
         }
     }
 
+    /**
+     * Deletes the file. A power loss can bring it back.
+     *
+     * @throws StorageException if the file cannot be deleted
+     */
+    void delete() {
+        checkDirectory.run();
+        try {
+            Files.deleteIfExists(dataDir.resolve(name));
+        } catch (IOException e) {
+            throw DataDirectory.unusable(dataDir, e);
+        }
+    }
+
     private static int checksum(ByteBuffer bytes) {
         CRC32C crc = new CRC32C();
         crc.update(bytes);

@@ -7,12 +7,16 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.rpc.bytes.ByteStrings;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.change.StoreAdminClient;
+import io.flaredb.server.checkpoint.DisputeFiles;
 import io.flaredb.server.consistency.ReplicaComparison.Outcome;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
@@ -21,6 +25,7 @@ import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
@@ -33,6 +38,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -67,6 +73,8 @@ public final class ConsistencyChecker {
     private final PeerRegistry regions;
     private final ReplicaLifecycle lifecycle;
     private final StoreAdminClient otherStores;
+    private final DisputeFiles disputeFiles;
+    private final LogRateLimiter saveFailureLog = new LogRateLimiter();
     private final Duration period;
     private final Duration retryInterval;
     private final Runnable triggerHeartbeat;
@@ -89,6 +97,7 @@ public final class ConsistencyChecker {
             PeerRegistry regions,
             ReplicaLifecycle lifecycle,
             StoreAdminClient otherStores,
+            DisputeFiles disputeFiles,
             Duration period,
             MetricGroup metrics,
             Runnable triggerHeartbeat) {
@@ -97,6 +106,7 @@ public final class ConsistencyChecker {
         this.regions = regions;
         this.lifecycle = lifecycle;
         this.otherStores = otherStores;
+        this.disputeFiles = disputeFiles;
         this.period = period;
         this.retryInterval = Comparators.min(period, RETRY_INTERVAL);
         this.triggerHeartbeat = triggerHeartbeat;
@@ -122,6 +132,7 @@ public final class ConsistencyChecker {
      */
     public void start(Map<Long, List<Inconsistency>> reported) {
         reported.forEach((storeId, reports) -> reports.forEach(each -> resume(storeId, each)));
+        disputeFiles.stored().forEach(this::resume);
         publish();
         regions.observeChecksums(
                 (replica, result) -> loop.execute(() -> onChecksum(replica, result)));
@@ -150,6 +161,44 @@ public final class ConsistencyChecker {
         }
     }
 
+    /** A split or merge may have moved the disputed range to other regions. */
+    private void resume(Region dispute) {
+        KeyRange range = ByteStrings.toRange(dispute.getStartKey(), dispute.getEndKey());
+        overlapping(range)
+                .filter(replica -> !engine.replicas().isInstalling(replica.id()))
+                .forEach(replica -> replica.dispute().suspect(storeIds(dispute.getPeersList())));
+    }
+
+    private Stream<RegionPeer> overlapping(KeyRange range) {
+        return regions.all().stream().filter(each -> !each.range().intersect(range).isEmpty());
+    }
+
+    private void saveDisputes() {
+        try {
+            disputeFiles.save(
+                    regions.all().stream()
+                            .filter(replica -> replica.dispute().isOpen())
+                            .map(ConsistencyChecker::withOpposingPeers)
+                            .toList());
+        } catch (StorageException e) { // the next round of checks retries
+            if (saveFailureLog.isDue()) {
+                log.warn("cannot record which replicas differ: {}", e.getMessage());
+            }
+        }
+    }
+
+    private static Region withOpposingPeers(RegionPeer replica) {
+        List<Long> opposing = replica.dispute().opposingStoreIds();
+        Region region = replica.descriptor();
+        return region.toBuilder()
+                .clearPeers()
+                .addAllPeers(
+                        region.getPeersList().stream()
+                                .filter(peer -> opposing.contains(peer.getStoreId()))
+                                .toList())
+                .build();
+    }
+
     /** Returns the unresolved findings, first those that need the operator. Thread-safe. */
     public List<Inconsistency> findings() {
         return published;
@@ -167,6 +216,7 @@ public final class ConsistencyChecker {
     /** Requests at most one check. Completes with the time until the next call. */
     private CompletableFuture<Duration> requestDueCheck() {
         regions.checkRunning();
+        saveDisputes(); // splits and changes of peers also open and end them
         long nowNanos = loop.scheduler().nanoTime();
         verified.expire(nowNanos - period.toNanos());
         attemptNanos.values().removeIf(nanos -> nowNanos - nanos >= retryInterval.toNanos());
@@ -254,6 +304,7 @@ public final class ConsistencyChecker {
                             .start()
                             .thenApply(outcome -> {
                                 onCompared(replica, own, outcome);
+                                saveDisputes();
                                 return outcome.verdict();
                             });
             comparisons.put(own, verdict);
@@ -266,6 +317,7 @@ public final class ConsistencyChecker {
     private void onDiffering(RegionPeer replica, ChecksumResults.Result own, Peer peer) {
         if (hasCheckedData(replica, own)) {
             replica.dispute().suspect(own.index(), peer.getStoreId());
+            saveDisputes();
         }
     }
 
@@ -299,9 +351,8 @@ public final class ConsistencyChecker {
         } else if (outcome.verdict() != Verdict.INCOMPLETE) {
             // A split or merge may have moved the damage to another region.
             verified.remove(own.bounds().range());
-            regions.all().stream()
+            overlapping(own.bounds().range())
                     .filter(each -> !each.id().equals(replica.id()))
-                    .filter(each -> !each.range().intersect(own.bounds().range()).isEmpty())
                     .forEach(each -> each.dispute().suspect(storeIds(outcome.differing())));
             if (hasCheckedData(replica, own)) {
                 onDifference(replica, own.index(), outcome);

@@ -167,6 +167,36 @@ class SimulatedDisputesTest extends SimulatedScenario {
     }
 
     @Test
+    void regionKeepsRejectingAfterARestartAlthoughNoFindingWasReported() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore slow = followersOf(leader).getFirst();
+                    holdChecksums(slow);
+                    cluster.damage.inject(leader);
+                    complete(leader.propose(new RaftCommand.ComputeHash(1)));
+                    runUntil(() ->
+                            leader.dispute().isOpen()
+                                    && followersOf(leader)
+                                            .getLast()
+                                            .replicas()
+                                            .getFirst()
+                                            .dispute()
+                                            .isOpen());
+
+                    slow.crash(FOREVER);
+                    List<SimulatedStore> others =
+                            cluster.stores.stream().filter(SimulatedStore::isUp).toList();
+                    others.forEach(store -> store.crash(SECOND));
+                    others.forEach(this::holdChecksums);
+
+                    assertRejects(leaderOf("a"));
+                });
+    }
+
+    @Test
     void leaderStopsAtTheFirstDifferingChecksumAndAcknowledgesNoWriteInFlight() {
         simulate(
                 3,
