@@ -71,6 +71,7 @@ final class StoreRuntime {
     final RegionRecoverer recoverer;
     final BanDetector banDetector;
     final ConsistencyChecker consistency;
+    private final DisputeFiles disputeFiles;
     final ExpiryScheduler expiry;
 
     /**
@@ -130,6 +131,9 @@ final class StoreRuntime {
         banDetector =
                 new BanDetector(
                         node.dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
+        disputeFiles =
+                new DisputeFiles(
+                        environment.scheduler(), node.dataDir, engine::checkDirectoryNotReplaced);
         consistency =
                 new ConsistencyChecker(
                         loop,
@@ -137,7 +141,7 @@ final class StoreRuntime {
                         regions,
                         lifecycle,
                         storeAdmin,
-                        new DisputeFiles(node.dataDir, engine::checkDirectoryNotReplaced),
+                        disputeFiles,
                         options.consistencyCheckPeriod(),
                         environment.newMetricGroup(),
                         heartbeats::trigger);
@@ -289,6 +293,7 @@ final class StoreRuntime {
         lifecycle.close();
         expiry.close();
         compactor.close();
+        disputeFiles.close();
         regions.close();
         host.close();
     }

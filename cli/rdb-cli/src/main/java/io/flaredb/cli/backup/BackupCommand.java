@@ -273,6 +273,6 @@ public final class BackupCommand extends CommandGroup {
     /** A manifest does not name the release that wrote it. */
     private static String omittedKeys(BackupInfo info) {
         return info.omittedLeasedKeys()
-                + " of locks and elections (of any lease, if an earlier release wrote the backup)";
+                + " (those of locks and elections; a backup of ea00fd29 omits all keys with leases)";
     }
 }

@@ -16,6 +16,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.lease.LeaseId;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.LeaseGetRequest;
@@ -25,6 +26,7 @@ import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.pd.GetActivityRequest;
 import io.flaredb.proto.pd.GetConfigRequest;
@@ -33,7 +35,6 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.region.CheckWritableRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
-import io.flaredb.server.StoreServer;
 import io.grpc.ManagedChannel;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
@@ -59,6 +60,7 @@ class PrefixIsolationTest {
 
     private final MeterRegistry meters = new SimpleMeterRegistry();
     private SecuredStores cluster;
+    private HostAndPort storeAddress;
     private FlareDb root;
     private FlareDb app;
     private ManagedChannel appToPd;
@@ -67,7 +69,7 @@ class PrefixIsolationTest {
     @BeforeAll
     void start(@TempDir Path directory) {
         cluster = new SecuredStores(directory);
-        StoreServer store = cluster.addStore("store", meters);
+        storeAddress = cluster.addStore("store", meters).address();
         root = cluster.connect("root");
         for (String key : List.of(OWN, ADA, ADELE, GRACE)) {
             root.cluster().splitRegion(utf8(key));
@@ -76,7 +78,7 @@ class PrefixIsolationTest {
         root.cluster().protectPrefix(utf8("other/tony@example.com/"));
         app = user("app", Permission.READ, Permission.WRITE);
         appToPd = cluster.channel(cluster.pdAddress(), "app");
-        appToStore = cluster.channel(store.address(), "app");
+        appToStore = cluster.channel(storeAddress, "app");
     }
 
     @AfterAll
@@ -286,6 +288,28 @@ class PrefixIsolationTest {
 
         assertThat(kv.leaseGrant(grant.setTtlMs(61_000).build()).getRegionError().getKindCase())
                 .isEqualTo(RegionError.KindCase.SESSION_EXPIRED);
+    }
+
+    @Test
+    void gapDoesNotResolveAWriteThatMaySpanItsRegions() {
+        user("uploader", Permission.WRITE);
+        var kv = FlareKvGrpc.newBlockingStub(cluster.channel(storeAddress, "uploader"));
+        var id =
+                RequestId.newBuilder()
+                        .setClientId(2)
+                        .setSessionStartMs(System.currentTimeMillis())
+                        .setSequence(1)
+                        .setLowestInFlight(1);
+        var resolve =
+                ResolveWriteRequest.newBuilder()
+                        .setContext(gap())
+                        .setRequestId(id)
+                        .setKey(copyFromUtf8("app/a"));
+
+        await().untilAsserted(() ->
+                assertThatThrownBy(() -> kv.resolveWrite(resolve.build()))
+                        .hasMessageContaining("may span regions"));
+        assertThat(kv.resolveWrite(resolve.setAtomic(true).build()).hasNotApplied()).isTrue();
     }
 
     private RegionContext gap() {

@@ -70,12 +70,16 @@ final class SecuredStores implements AutoCloseable {
     }
 
     FlareDb connect(String user) {
+        return connect(user, Duration.ofSeconds(30));
+    }
+
+    FlareDb connect(String user, Duration timeout) {
         Identity identity = certificates.client(user);
         return open(
                 FlareDb.connect(
                         pd.address().toString(),
                         FlareDbOptions.defaults()
-                                .withTimeout(Duration.ofSeconds(30))
+                                .withTimeout(timeout)
                                 .withTls(identity.ca(), identity.cert(), identity.key())));
     }
 

@@ -20,7 +20,8 @@ import java.util.Optional;
  * else.
  *
  * <p>The routes on both sides of a hidden boundary shrink to their visible values. The <i>gap</i>
- * between them has a route without a region, so a store forwards its requests:
+ * between them has a route without a region, so a store forwards its requests. For the prefixes
+ * {@code app/} and {@code own/}:
  *
  * <pre>
  * regions   ... 7        | other/ada@example.com   8 | other/adele@example.com   9 ...

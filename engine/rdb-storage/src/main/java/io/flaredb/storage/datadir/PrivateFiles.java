@@ -64,7 +64,8 @@ public final class PrivateFiles {
         }
         List<Path> open = new ArrayList<>();
         for (Path entry : DataDirectory.list(directory, "*")) {
-            if (!tryDeny(entry, denied)) {
+            // The directory's owner could link to any file of this account.
+            if (Files.isSymbolicLink(entry) || !tryDeny(entry, denied)) {
                 open.add(entry);
             }
         }

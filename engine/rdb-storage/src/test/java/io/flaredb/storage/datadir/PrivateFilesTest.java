@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class PrivateFilesTest {
-    private static final int NOBODY = 65_534;
+    private static final int OTHER_ACCOUNT = 65_534;
 
     @Test
     void closesTheEntriesOfADirectoryThatAnotherAccountOwns(@TempDir Path directory)
@@ -22,7 +22,7 @@ class PrivateFilesTest {
         Files.setAttribute(table, "unix:mode", 0644);
         Files.setAttribute(log, "unix:mode", 0755);
         Files.setAttribute(directory, "unix:mode", 0777);
-        Files.setAttribute(directory, "unix:uid", NOBODY);
+        Files.setAttribute(directory, "unix:uid", OTHER_ACCOUNT);
 
         Process withoutTheRightToChmod =
                 new ProcessBuilder(

@@ -486,7 +486,7 @@ public final class KvMethod<Q, R> {
         return name();
     }
 
-    /** Returns whether a request follows the route of a gap, which must act as one region. */
+    /** Returns whether a request follows the route of a gap. */
     public static boolean isInGap(RegionContext context) {
         return context.getRegionId() == 0 && context.getRegionEpoch().equals(GAP_EPOCH);
     }

@@ -9,10 +9,12 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
+import io.flaredb.proto.pd.StoreState;
+import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.proto.pd.TrafficSample;
 import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.KeyAccess;
@@ -27,6 +29,7 @@ import java.util.Optional;
  * BoundaryMask}.
  */
 record TopologyView(PlacementDriver driver, Privileges caller) {
+    private static final int MAX_SPARE_STORES = 3;
 
     /** Returns the route that contains a key, which may be that of a gap. */
     Optional<RegionRoute> route(Bytes key) {
@@ -38,17 +41,30 @@ record TopologyView(PlacementDriver driver, Privileges caller) {
                                 .orElseGet(() -> gap(mask.gapAround(key), route)));
     }
 
-    /** Any store can forward, so a gap borrows the peers of its left neighbor. */
-    private static RegionRoute gap(KeyRange range, RegionRoute neighbor) {
-        return RegionRoute.newBuilder()
-                .setRegion(
-                        Region.newBuilder()
-                                .setStartKey(toProto(range.startInclusive()))
-                                .setEndKey(toProto(range.endExclusive()))
-                                .setEpoch(KvMethod.GAP_EPOCH)
-                                .addAllPeers(neighbor.getRegion().getPeersList()))
-                .addAllStores(neighbor.getStoresList())
-                .build();
+    /**
+     * Any store can forward. A gap has the peers of its left neighbor, and further stores for the
+     * time when those are down.
+     */
+    private RegionRoute gap(KeyRange range, RegionRoute neighbor) {
+        RegionRoute.Builder gap = RegionRoute.newBuilder().addAllStores(neighbor.getStoresList());
+        gap.getRegionBuilder()
+                .setStartKey(toProto(range.startInclusive()))
+                .setEndKey(toProto(range.endExclusive()))
+                .setEpoch(KvMethod.GAP_EPOCH)
+                .addAllPeers(neighbor.getRegion().getPeersList());
+        List<Long> listed =
+                neighbor.getRegion().getPeersList().stream().map(Peer::getStoreId).toList();
+        driver.stores().stream()
+                .filter(status -> status.getState() == StoreState.STORE_STATE_UP)
+                .map(StoreStatus::getStore)
+                .filter(store -> !listed.contains(store.getId()))
+                .limit(MAX_SPARE_STORES)
+                .forEach(store ->
+                        gap.addStores(store)
+                                .getRegionBuilder()
+                                .addPeersBuilder()
+                                .setStoreId(store.getId()));
+        return gap.build();
     }
 
     /** Returns the first routes that overlap a range, without the gaps. */

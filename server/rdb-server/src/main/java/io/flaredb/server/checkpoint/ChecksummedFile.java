@@ -45,7 +45,7 @@ record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
         } catch (InvalidProtocolBufferException e) {
             throw new DataCorruptionException(
                     file
-                            + " is corrupt; delete it, and the store receives a new one from the placement driver",
+                            + " is corrupt; delete it, and the store restores its content from the cluster",
                     e);
         } catch (IOException e) {
             throw DataDirectory.unusable(file, e);

@@ -12,7 +12,6 @@ import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.bytes.ByteStrings;
-import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.change.StoreAdminClient;
@@ -25,7 +24,6 @@ import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
@@ -74,7 +72,7 @@ public final class ConsistencyChecker {
     private final ReplicaLifecycle lifecycle;
     private final StoreAdminClient otherStores;
     private final DisputeFiles disputeFiles;
-    private final LogRateLimiter saveFailureLog = new LogRateLimiter();
+
     private final Duration period;
     private final Duration retryInterval;
     private final Runnable triggerHeartbeat;
@@ -174,17 +172,11 @@ public final class ConsistencyChecker {
     }
 
     private void saveDisputes() {
-        try {
-            disputeFiles.save(
-                    regions.all().stream()
-                            .filter(replica -> replica.dispute().isOpen())
-                            .map(ConsistencyChecker::withOpposingPeers)
-                            .toList());
-        } catch (StorageException e) { // the next round of checks retries
-            if (saveFailureLog.isDue()) {
-                log.warn("cannot record which replicas differ: {}", e.getMessage());
-            }
-        }
+        disputeFiles.update(
+                regions.all().stream()
+                        .filter(replica -> replica.dispute().isOpen())
+                        .map(ConsistencyChecker::withOpposingPeers)
+                        .toList());
     }
 
     private static Region withOpposingPeers(RegionPeer replica) {

@@ -8,6 +8,7 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -336,6 +337,9 @@ public final class KvHandler {
         }
         if (AdmissionControl.isQueueBlocked()
                 && !method.context(request).getStaleRead()
+                // Its other leases may be in available regions.
+                && !(request instanceof LeaseKeepAliveRequest renewal
+                        && renewal.getLeaseIdsCount() > 1)
                 && router.hasLostQuorum(operation.scope().firstKey())) {
             inFlight.fail(RequestFailure.unavailable("its region has no leader"));
             return;

@@ -186,6 +186,9 @@ class SimulatedDisputesTest extends SimulatedScenario {
                                             .dispute()
                                             .isOpen());
 
+                    cluster.world.run(SECOND / 10);
+                    assertThat(cluster.storeOf(leader).node().inconsistencies()).isEmpty();
+
                     slow.crash(FOREVER);
                     List<SimulatedStore> others =
                             cluster.stores.stream().filter(SimulatedStore::isUp).toList();

@@ -49,6 +49,7 @@ record IdempotentWriter(
         private final KvWrite<Q, R, T> write;
         private final RetryState state;
         private final @Nullable RequestId callerId;
+        private boolean hasEnteredGap;
         private @Nullable Q sent; // the last attempt
         private @Nullable RequestTicket
                 ticket; // null until the region is known, and with a caller's ID
@@ -71,6 +72,7 @@ record IdempotentWriter(
         private CompletableFuture<R> send(Route route) {
             Q request = write.request().apply(route, requestId(route));
             sent = request;
+            hasEnteredGap |= route.isGap();
             return leaderSender
                     .stores()
                     .attempt(
@@ -129,10 +131,11 @@ record IdempotentWriter(
                         // The record is gone, or belongs to another write.
                         callerId != null || cause instanceof SessionExpiredException
                                 ? null
-                                : new WriteResolver(
+                                : new WriteResolver<>(
                                         leaderSender,
                                         write,
                                         Objects.requireNonNull(sent),
+                                        hasEnteredGap,
                                         ticket(),
                                         state.deadline()));
             }

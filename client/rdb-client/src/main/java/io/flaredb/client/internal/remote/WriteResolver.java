@@ -15,25 +15,25 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
-import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.WriteFingerprint;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Resolves and fences one write whose outcome is unknown, and caches the outcome. Thread-safe. */
-final class WriteResolver
+/**
+ * Resolves and fences one write whose outcome is unknown, and caches the outcome. Thread-safe.
+ *
+ * <p>In a gap, a write that is not atomic may have reached only some of the hidden regions. It is
+ * completed instead, under its request ID.
+ */
+final class WriteResolver<Q>
         implements Supplier<CompletableFuture<WriteOutcome>>,
-                RetryLoop.ResultMapper<ResolveWriteResponse, WriteOutcome> {
+                RetryLoop.ResultMapper<WriteOutcome, WriteOutcome> {
     private final RegionRequestSender leaderSender;
-    private final List<Bytes> keys;
-    private final Bytes key;
-    private final boolean leaseWrite;
-    private final boolean commit;
-    private final RegionContext user;
+    private final KvWrite<Q, ?, ?> write;
+    private final Q sent;
+    private final boolean hasEnteredGap;
     private final RequestTicket ticket;
-    private final long fingerprint;
     private final Deadline deadline;
     private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
     private volatile @Nullable WriteOutcome outcome;
@@ -42,31 +42,21 @@ final class WriteResolver
      * Creates a resolver.
      *
      * @param sent the request of an attempt
+     * @param hasEnteredGap whether any attempt has followed the route of a gap
      * @param deadline the write's deadline; each lookup gets the same timeout again
      */
-    <Q> WriteResolver(
+    WriteResolver(
             RegionRequestSender leaderSender,
             KvWrite<Q, ?, ?> write,
             Q sent,
+            boolean hasEnteredGap,
             RequestTicket ticket,
             Deadline deadline) {
         this.leaderSender = leaderSender;
-        this.keys = write.keys();
-        this.leaseWrite =
-                write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
-        this.key = write.routingKey();
-        this.commit = write.method() == KvMethod.COMMIT;
-        // The user owns the session of a forwarded write.
-        RegionContext sentContext = write.method().context(sent);
-        this.user =
-                RegionContext.newBuilder()
-                        .setOnBehalfOf(sentContext.getOnBehalfOf())
-                        .setOnBehalfOfTokenId(sentContext.getOnBehalfOfTokenId())
-                        .build();
+        this.write = write;
+        this.sent = sent;
+        this.hasEnteredGap = hasEnteredGap;
         this.ticket = ticket;
-        this.fingerprint =
-                WriteFingerprint.addTo(ticket.id(), write.method(), (Message) sent)
-                        .getFingerprint();
         this.deadline = deadline;
     }
 
@@ -81,32 +71,48 @@ final class WriteResolver
         if (cached != null) {
             return CompletableFuture.completedFuture(cached);
         }
+        if (hasEnteredGap && !write.isAtomic()) {
+            return leaderSender.sendByKey(
+                    write.routingKey(),
+                    StoreMethod.of(write.method()),
+                    region -> write.request().apply(region, ticket.id()),
+                    (_, _) -> new WriteOutcome.Written(),
+                    this,
+                    deadline.forResolution());
+        }
         return leaderSender.sendByKey(
-                key,
+                write.routingKey(),
                 StoreMethod.of(KvMethod.RESOLVE_WRITE),
                 this::request,
-                (region, response) -> response,
+                (_, response) -> KvMessageMapper.toOutcome(write.keys(), response),
                 this,
                 deadline.forResolution());
     }
 
     private ResolveWriteRequest request(RegionRef region) {
+        KvMethod<Q, ?> method = write.method();
+        RegionContext sentContext = method.context(sent);
         var request =
                 ResolveWriteRequest.newBuilder()
-                        .setContext(region.context().toBuilder().mergeFrom(user))
-                        .setRequestId(ticket.id().toBuilder().setFingerprint(fingerprint))
-                        .setLease(leaseWrite)
-                        .setCommit(commit);
+                        .setContext(
+                                // The session of a forwarded write belongs to its user.
+                                region.context().toBuilder()
+                                        .setOnBehalfOf(sentContext.getOnBehalfOf())
+                                        .setOnBehalfOfTokenId(sentContext.getOnBehalfOfTokenId()))
+                        .setRequestId(WriteFingerprint.addTo(ticket.id(), method, (Message) sent))
+                        .setLease(method == KvMethod.LEASE_GRANT || method == KvMethod.LEASE_REVOKE)
+                        .setCommit(method == KvMethod.COMMIT)
+                        .setAtomic(write.isAtomic());
         // A deleted range may start at an invalid key, such as the empty one.
-        if (commit || SizeLimits.keyProblem(key.size()) == null) {
+        Bytes key = write.routingKey();
+        if (request.getCommit() || SizeLimits.keyProblem(key.size()) == null) {
             request.setKey(KvMessageMapper.toProto(key));
         }
         return request.build();
     }
 
     @Override
-    public WriteOutcome onSuccess(ResolveWriteResponse response) {
-        WriteOutcome resolved = KvMessageMapper.toOutcome(keys, response);
+    public WriteOutcome onSuccess(WriteOutcome resolved) {
         outcome = resolved;
         ticket.release();
         return resolved;

@@ -49,4 +49,11 @@ public record KvWrite<Q, R, T extends @Nullable Object>(
     public Bytes routingKey() {
         return keys.size() == 1 ? keys.get(0) : Collections.min(keys);
     }
+
+    /** Returns whether the write has one outcome, even if its keys turn out to span regions. */
+    public boolean isAtomic() {
+        return method != KvMethod.RAW_DELETE_RANGE
+                && method != KvMethod.CAS_DELETE_RANGE
+                && (method != KvMethod.RAW_BATCH_PUT || keys.size() == 1);
+    }
 }

@@ -44,7 +44,6 @@ import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
-import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseListRequest;
@@ -65,10 +64,7 @@ import io.flaredb.proto.kv.VersionedEntry;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.ToLongFunction;
@@ -80,11 +76,6 @@ import org.jspecify.annotations.Nullable;
  */
 record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Timer timer) {
     private static final SecureRandom RANDOM = new SecureRandom();
-
-    /**
-     * A partial renewal waits for this fraction of its timeout, so it precedes a hedged attempt.
-     */
-    private static final int PARTIAL_RENEWAL_DIVISOR = 10;
 
     /** Starts the request. Every operation that is not listed here has one key. */
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
@@ -131,7 +122,8 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
                         new RangeDeleter(kv, delete, deadline).delete(rangeOf(request)), method);
             }
             case LeaseGrantRequest grant -> leases.grant(idPrefix(grant), grant.getTtlMs());
-            case LeaseKeepAliveRequest keepAlive -> keepAlive(leases, keepAlive);
+            case LeaseKeepAliveRequest keepAlive ->
+                    new ForwardedRenewal(keepAlive).send(leases, timer);
             // A client that follows routes deletes the keys itself, in the range that it needs.
             case LeaseRevokeRequest revoke when KvMethod.isInGap(revoke.getContext()) ->
                     leases.end(toBytes(revoke.getLeaseId()));
@@ -151,37 +143,6 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
             case ResolveWriteRequest resolve -> resolve(resolve);
             default -> sendByKey(kv, method, request, deadline);
         };
-    }
-
-    private CompletableFuture<LeaseKeepAliveResponse> keepAlive(
-            LeaseRequests leases, LeaseKeepAliveRequest request) {
-        List<Bytes> ids = toKeys(request.getLeaseIdsList());
-        Map<Bytes, Long> ttls = new ConcurrentHashMap<>();
-        CompletableFuture<Void> due =
-                leases.keepAlive(ids.stream().distinct().toList(), ttls::put).copy();
-        if (request.getAllowPartial()) {
-            long waitNanos = Math.max(1, deadline.timeoutNanos() / PARTIAL_RENEWAL_DIVISOR);
-            timer.poll(
-                    due,
-                    waitNanos,
-                    () -> ttls.isEmpty() ? waitNanos : 0,
-                    () -> {
-                        if (!ttls.isEmpty()) { // the timer may have been closed
-                            due.complete(null);
-                        }
-                    });
-        }
-        return due.thenApply(_ -> {
-            var response = LeaseKeepAliveResponse.newBuilder();
-            for (Bytes id : ids) {
-                Long ttlMs = ttls.get(id);
-                if (ttlMs == null) {
-                    response.addPending(response.getTtlMsCount());
-                }
-                response.addTtlMs(Objects.requireNonNullElse(ttlMs, 0L));
-            }
-            return response.build();
-        });
     }
 
     private static <R> CompletableFuture<R> emptyAfter(
@@ -226,6 +187,11 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
     }
 
     private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {
+        if (KvMethod.isInGap(request.getContext())
+                && !(request.getAtomic() || request.getLease() || request.getCommit())) {
+            throw new InvalidRequestException(
+                    "the write may span regions that its user cannot see; send it again, or upgrade the client");
+        }
         AtomicInteger attempts = new AtomicInteger();
         var resolved =
                 kv.read(
