@@ -225,7 +225,8 @@ public record KvAuthorizer(AccessControl access) {
         if (privileges.allows(needed, range)) {
             return null;
         }
-        return "all keys from %s to %s"
+        // A client divides a range by its routes.
+        return "the whole range, including all keys from %s to %s"
                 .formatted(
                         range.startInclusive().isEmpty() ? "the start" : range.startInclusive(),
                         range.endExclusive().isEmpty() ? "the end" : range.endExclusive());

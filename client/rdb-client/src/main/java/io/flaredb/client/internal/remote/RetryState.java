@@ -187,9 +187,13 @@ final class RetryState {
         if (byStore.size() == 1) {
             return route.store() + " " + description;
         }
-        return (route.isStaleRead() ? "no replica of region " : "no leader of region ")
-                + Long.toUnsignedString(route.regionId())
-                + " is available: "
-                + String.join("; ", byStore.values());
+        String summary =
+                route.isGap()
+                        ? "no store has completed the request"
+                        : "no %s of region %s is available"
+                                .formatted(
+                                        route.isStaleRead() ? "replica" : "leader",
+                                        Long.toUnsignedString(route.regionId()));
+        return summary + ": " + String.join("; ", byStore.values());
     }
 }
