@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.NavigableSet;
 import java.util.TreeSet;
+import java.util.function.DoubleFunction;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ReadOptions;
 
@@ -30,6 +31,7 @@ public final class RangeEstimator {
     private static final int SAMPLES = 256;
     private static final int SLICES = 8;
     private static final int MAX_BISECTIONS = 256;
+    private static final double MIN_SHARE = 0.4;
 
     /**
      * The size of a range.
@@ -77,7 +79,7 @@ public final class RangeEstimator {
         if (slices == 1 || first.compareTo(last) >= 0) {
             return scan(new KeyRange(first, last.next()), sliceLimitBytes, new ArrayList<>());
         }
-        Bytes middle = bisect(first, last);
+        Bytes middle = bisect(first, last, 0.5);
         return sample(new KeyRange(first, middle), slices / 2, sliceLimitBytes)
                 .plus(sample(new KeyRange(middle, last.next()), slices / 2, sliceLimitBytes));
     }
@@ -136,8 +138,8 @@ public final class RangeEstimator {
     }
 
     /**
-     * Returns a short key that divides the range's data about evenly, or null if the range has
-     * fewer than two keys.
+     * Returns the shortest key that leaves at least two fifths of the range's data on each side, or
+     * null if the range has fewer than two keys. A boundary thus has little of any stored key.
      */
     public @Nullable Bytes middle(KeyRange range, long scanLimitBytes) {
         Bytes first = firstKey(range);
@@ -146,21 +148,21 @@ public final class RangeEstimator {
             return null;
         }
         List<Sample> samples = new ArrayList<>();
-        Bytes middle =
-                scan(range, scanLimitBytes, samples).isExact()
-                        ? median(samples, first, last)
-                        : bisect(first, last);
-        Bytes before = lastKey(new KeyRange(first, middle));
-        if (before == null) {
-            return null;
-        }
-        int shared = Arrays.mismatch(before.unsafeArray(), middle.unsafeArray());
-        return Bytes.wrap(Arrays.copyOf(middle.unsafeArray(), shared + 1));
+        boolean isExact = scan(range, scanLimitBytes, samples).isExact();
+        DoubleFunction<Bytes> keyAt =
+                share ->
+                        isExact
+                                ? quantile(samples, first, last, share)
+                                : bisect(first, last, share);
+        Bytes low = keyAt.apply(MIN_SHARE);
+        Bytes high = keyAt.apply(1 - MIN_SHARE);
+        Bytes before = lastKey(new KeyRange(first, low.compareTo(high) < 0 ? low : high));
+        return before == null ? null : between(before, high);
     }
 
-    private static Bytes median(List<Sample> samples, Bytes first, Bytes last) {
+    private static Bytes quantile(List<Sample> samples, Bytes first, Bytes last, double share) {
         samples.sort(Comparator.comparing(Sample::key));
-        long remaining = samples.stream().mapToLong(Sample::bytes).sum() / 2;
+        long remaining = (long) (share * samples.stream().mapToLong(Sample::bytes).sum());
         for (Sample sample : samples) {
             remaining -= sample.bytes();
             if (remaining < 0 && sample.key().compareTo(first) > 0) {
@@ -173,15 +175,15 @@ public final class RangeEstimator {
     /**
      * Both bounds move to existing keys, so a common prefix or a gap between keys costs one step.
      */
-    private Bytes bisect(Bytes first, Bytes last) {
-        long half = bytesBetween(first, last.next()) / 2;
+    private Bytes bisect(Bytes first, Bytes last, double share) {
+        long wanted = (long) (share * bytesBetween(first, last.next()));
         Bytes best = last;
         long bestError = Long.MAX_VALUE;
         Bytes low = first;
         Bytes high = last;
         for (int i = 0;
                 i < MAX_BISECTIONS
-                        && bestError > half / 32
+                        && bestError > wanted / 32
                         && high != null
                         && low.compareTo(high) < 0;
                 i++) {
@@ -189,7 +191,7 @@ public final class RangeEstimator {
             if (key == null) {
                 break; // deleted meanwhile
             }
-            long excess = bytesBetween(first, key) - half;
+            long excess = bytesBetween(first, key) - wanted;
             if (Math.abs(excess) < bestError) {
                 best = key;
                 bestError = Math.abs(excess);

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.StorageOptions;
+import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 
@@ -45,7 +46,7 @@ final class RangeEstimatorTest extends EngineFixture {
         load();
 
         assertThat(engine.rangeEstimator().middle(KeyRange.ALL, READ_ALL))
-                .isBetween(key(3_800), key(4_200));
+                .isBetween(key(3_100), key(4_900));
         assertThat(engine.rangeEstimator().estimate(KeyRange.ALL, READ_ALL).keys())
                 .isEqualTo(KEYS + 2);
     }
@@ -60,7 +61,7 @@ final class RangeEstimatorTest extends EngineFixture {
         reopen();
 
         assertThat(engine.rangeEstimator().middle(KeyRange.ALL, 1 << 17))
-                .isBetween(key(3_600), key(4_400));
+                .isBetween(key(3_000), key(5_000));
         assertThat(engine.rangeEstimator().estimate(KeyRange.ALL, 1 << 17).keys())
                 .isBetween(7_000L, 9_000L);
     }
@@ -97,5 +98,22 @@ final class RangeEstimatorTest extends EngineFixture {
             assertThat(estimate.bytes()).isBetween(800_000L, 1_300_000L);
             assertThat(estimate.keys()).isBetween(1_600L, 2_400L);
         }
+    }
+
+    @Test
+    void middleHasNoMoreOfAKeyThanItNeeds() {
+        write(batch -> {
+            for (String name :
+                    List.of("ada", "barbara", "edsger", "grace", "leslie", "nancy", "tony")) {
+                for (int i = 100; i < 500; i++) {
+                    batch.put(
+                            Bytes.utf8("other/" + name + "@example.com/" + i),
+                            Bytes.wrap(new byte[400]));
+                }
+            }
+        });
+
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, READ_ALL).size())
+                .isEqualTo("other/h".length());
     }
 }
