@@ -135,7 +135,7 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                                     + cause.getMessage(),
                             cause,
                             () ->
-                                    new LeaseRequests(kv, deadline.renewed())
+                                    new LeaseRequests(kv, deadline.forResolution())
                                             .releaseEnded(id, keys, outcome));
                 });
     }
