@@ -75,6 +75,12 @@ public class FakeClusterClient implements ClusterClient {
     }
 
     @Override
+    public CompletableFuture<Void> readLeasesScreened(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        throw new UnsupportedOperationException("access control is off");
+    }
+
+    @Override
     public WatchConsumer.Source newWatcher(
             KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
         throw new UnsupportedOperationException();
@@ -106,6 +112,16 @@ public class FakeClusterClient implements ClusterClient {
     public <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
         return sendByKey(method, request, deadline);
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendScreened(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        throw new UnsupportedOperationException("access control is off");
     }
 
     @Override

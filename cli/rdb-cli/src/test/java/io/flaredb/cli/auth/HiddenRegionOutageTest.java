@@ -75,7 +75,7 @@ class HiddenRegionOutageTest {
         var kv = FlareKvGrpc.newBlockingStub(cluster.channel(right.address(), "writer"));
         Leases leases = cluster.connect("writer").leases();
         leases.grantUnmanaged(TTL); // connects
-        LeaseId stoppedId = grant(kv, "aaaaaaaa");
+        LeaseId stoppedId = grant(kv, "AAAAAAAA");
         LeaseId runningId = grant(kv, "zzzzzzzz");
         CompletableFuture<Lease> renewedTogether = leases.async().keepAlive(stoppedId);
         Lease running = leases.keepAlive(runningId);

@@ -75,6 +75,20 @@ public final class BoundaryMask {
         return rounded.equals(LAST_KEY) && !key.equals(LAST_KEY) ? rounded.slice(0, 2) : rounded;
     }
 
+    /**
+     * Returns the least range with visible bounds around a range, or an empty one for an empty one.
+     */
+    public KeyRange widen(KeyRange range) {
+        Bytes start = range.startInclusive();
+        Bytes end = range.endExclusive();
+        if (!range.isEmpty()) {
+            return new KeyRange(roundDown(start), roundUp(end));
+        }
+        return isVisible(start) && isVisible(end)
+                ? range
+                : new KeyRange(roundUp(start), Bytes.EMPTY.next());
+    }
+
     /** Returns the gap in which a hidden key lies if a boundary is near it. */
     public KeyRange gapAround(Bytes hidden) {
         return new KeyRange(roundDown(hidden).next(), roundUp(hidden));

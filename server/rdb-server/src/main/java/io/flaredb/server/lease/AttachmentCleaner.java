@@ -169,7 +169,7 @@ final class AttachmentCleaner {
                             return deletionInFlight(leaseId);
                         }
                     }
-                    return lookup.findEnded(List.of(leaseId))
+                    return lookup.findEnded(List.of(leaseId), /* isScreened= */ false)
                             .thenCompose(ended ->
                                     ended.isEmpty()
                                             ? CompletableFuture.completedFuture(null)

@@ -32,16 +32,20 @@ public record LeaseLookup(Supplier<ClusterClient> cluster) {
     }
 
     /** Returns those of the leases that have ended. Fails if any lease could not be read. */
-    CompletableFuture<Set<Bytes>> findEnded(Collection<Bytes> leaseIds) {
+    CompletableFuture<Set<Bytes>> findEnded(Collection<Bytes> leaseIds, boolean isScreened) {
         Set<Bytes> ended = ConcurrentHashMap.newKeySet();
-        return read(
-                        leaseIds,
-                        (leaseId, status) -> {
-                            if (hasEnded(status)) {
-                                ended.add(leaseId);
-                            }
-                        })
-                .thenApply(_ -> ended);
+        BiConsumer<Bytes, LeaseStatus> collect =
+                (leaseId, status) -> {
+                    if (hasEnded(status)) {
+                        ended.add(leaseId);
+                    }
+                };
+        var checked =
+                isScreened
+                        ? cluster.get()
+                                .readLeasesScreened(leaseIds, collect, Deadline.after(TIMEOUT))
+                        : read(leaseIds, collect);
+        return checked.thenApply(_ -> ended);
     }
 
     /** Returns whether a status reports that its lease has ended. */

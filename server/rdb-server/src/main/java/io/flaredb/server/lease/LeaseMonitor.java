@@ -132,6 +132,7 @@ public final class LeaseMonitor implements AutoCloseable {
      * leader does not wait, so the write must be proposed in the tenure in which it was checked.
      *
      * @param leaseIds the leases of other regions; the state machine checks those of its own
+     * @param isScreened whether the check must not reveal the regions of the IDs
      * @param propose receives null to propose {@code command}, or the command that replaces it
      *     because a lease has ended
      * @return fails with ServerIsBusy if a lease cannot be read
@@ -141,13 +142,14 @@ public final class LeaseMonitor implements AutoCloseable {
             Command command,
             String user,
             Set<Bytes> leaseIds,
+            boolean isScreened,
             Function<@Nullable Command, CompletableFuture<R>> propose) {
         var reserved = reserve(user, RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
         AttachingWrite write = new AttachingWrite(leaseIds, new CompletableFuture<>());
         // Register first: a release that misses this write began before the check, which then sees
         // the end.
         attaching.add(write);
-        return Futures.started(() -> lookup.findEnded(leaseIds))
+        return Futures.started(() -> lookup.findEnded(leaseIds, isScreened))
                 .exceptionally(failure -> {
                     throw unavailable("cannot check the lease", failure);
                 })

@@ -112,6 +112,40 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             RequestContext context,
             ClusterClient.@Nullable LocalAttempt<R> local,
             Responder<R> responder) {
+        start(
+                method,
+                request,
+                context,
+                responder,
+                (user, page, deadline) ->
+                        local == null || deadline.isExpired()
+                                ? cluster.send(method, request, user, page, deadline)
+                                : cluster.sendLocalFirst(
+                                        local, method, request, user, page, deadline));
+    }
+
+    @Override
+    public <Q, R> void forwardScreened(
+            KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
+        start(
+                method,
+                request,
+                context,
+                responder,
+                (user, page, deadline) ->
+                        cluster.sendScreened(method, request, user, page, deadline));
+    }
+
+    private interface Sending<R> {
+        CompletableFuture<R> start(RegionContext user, PageAllowance page, Deadline deadline);
+    }
+
+    private <Q, R> void start(
+            KvMethod<Q, R> method,
+            Q request,
+            RequestContext context,
+            Responder<R> responder,
+            Sending<R> sending) {
         long clusterId = ownClusterId.getAsLong();
         long expectedCluster = method.context(request).getClusterId();
         if (expectedCluster != 0 && expectedCluster != clusterId) {
@@ -139,10 +173,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         PageAllowance page =
                 new PageAllowance(budget, context.caller().userName(), deadline, maxResponseBytes);
         RegionContext user = userOf(context.caller());
-        CompletableFuture<R> outcome =
-                local == null || deadline.isExpired()
-                        ? cluster.send(method, request, user, page, deadline)
-                        : cluster.sendLocalFirst(local, method, request, user, page, deadline);
+        CompletableFuture<R> outcome = sending.start(user, page, deadline);
         if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_SCAN) {
             outcome =
                     repeatUntilSendable(

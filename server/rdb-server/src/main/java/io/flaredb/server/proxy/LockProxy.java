@@ -15,6 +15,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ReleaseLockResponse;
 import io.flaredb.proto.kv.RenewLockResponse;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.monitor.MetricGroup;
@@ -157,11 +158,12 @@ public final class LockProxy {
 
     public void release(
             LockHandle lock, RequestContext context, Responder<ReleaseLockResponse> responder) {
+        BoundaryMask mask = authorizer.access().privilegesOrNone(context.caller()).boundaryMask();
         forward(
                 lock,
                 context,
                 (user, deadline) ->
-                        locks.release(lock, user, deadline)
+                        locks.release(lock, user, mask::widen, deadline)
                                 .thenApply(revoked -> ReleaseLockResponse.getDefaultInstance()),
                 responder);
     }

@@ -3,22 +3,31 @@ package io.flaredb.server.request;
 import static io.flaredb.rpc.bytes.ByteStrings.toBytes;
 import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.KeyNotInRegion;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
+import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -30,41 +39,97 @@ import java.util.List;
  */
 record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentity sender) {
 
+    enum Path {
+        IN_REGION,
+        FORWARDED,
+        /** See {@link RequestForwarder#forwardScreened}. */
+        SCREENED
+    }
+
+    /** How to execute a request, and the request to execute in its place. */
+    record Plan<Q>(Path path, Q request) {}
+
     /**
-     * Returns whether to forward an authorized request. The range check of a region would let the
-     * sender find a boundary by bisection, so a request is also forwarded if a hidden key selects
-     * its region and is outside that region's route.
+     * Plans an authorized request, so that no key selects its region that the sender may neither
+     * read nor write. By bisection, the sender could otherwise find a boundary from anything that
+     * depends on the region.
      *
      * @throws RegionException KeyNotInRegion, if the sender has cached a gap and has since been
      *     granted a key in it
-     * @throws RequestDeniedException if the result would depend on the region of a hidden key
+     * @throws RequestDeniedException if the request has no meaning without such a key
      */
-    boolean mustForward(String method, Object request, RegionContext target, KeyScope scope) {
-        boolean namesRegion = target.getRegionId() != 0;
+    <Q> Plan<Q> plan(String method, Q request, RegionContext target, KeyScope scope) {
         List<Bytes> keys = routingKeys(request, scope);
         if (KvMethod.isInGap(target)) {
             rejectIfVisible(keys.isEmpty() ? scope.firstKey() : keys.getFirst());
         }
+        Path direct = target.getRegionId() == 0 ? Path.FORWARDED : Path.IN_REGION;
         Privileges privileges = privileges();
         if (privileges.allows(KeyAccess.READ, KeyRange.ALL)) {
-            return !namesRegion;
+            return new Plan<>(direct, request);
         }
-        for (Bytes key : keys) {
-            if (isRoutable(key, target)) {
-                continue;
+        List<Bytes> hidden = keys.stream().filter(key -> !isRoutable(key, target)).toList();
+        if (isTransaction(request, scope)) {
+            for (Bytes key : hidden) {
+                if (!privileges.allows(KeyAccess.WRITE, key)) {
+                    throw authorizer.forbid(
+                            method, sender, "needs a permission for the key %s".formatted(key));
+                }
             }
-            // A region's sessions would tell the sender whether two keys are in that region. Lease
-            // IDs need no permission.
-            if ((scope instanceof KeyScope.Anchored
-                            || scope instanceof KeyScope.Routing(KeyScope.Keys _))
-                    && key.size() > ExpiryLimits.LEASE_ID_BYTES
-                    && !privileges.allows(KeyAccess.WRITE, key)) {
-                throw authorizer.forbid(
-                        method, sender, "needs a permission for the key %s".formatted(key));
-            }
-            return true;
         }
-        return !namesRegion;
+        Path path = hidden.isEmpty() ? direct : Path.FORWARDED;
+        Q coarse =
+                switch (request) {
+                    case SnapshotOpenRequest _, SnapshotUpdateRequest _ -> withWiderRange(request);
+                    case LeaseKeysRequest _, LeaseReleaseRequest _ when path == Path.FORWARDED ->
+                            withWiderRange(request);
+                    default -> isEmptyRange(scope) ? withWiderRange(request) : request;
+                };
+        if (!coarse.equals(request)) {
+            return new Plan<>(Path.FORWARDED, coarse);
+        }
+        boolean screens =
+                switch (request) {
+                    case LeaseGrantRequest grant ->
+                            grant.getIdPrefix().isEmpty() || hasUnalignedId(hidden);
+                    case LeaseGetRequest _, LeaseKeepAliveRequest _, LeaseRevokeRequest _ ->
+                            hasUnalignedId(hidden);
+                    case ResolveWriteRequest resolve ->
+                            resolve.getLease() && !resolve.getCommit() && hasUnalignedId(hidden);
+                    default -> false;
+                };
+        return new Plan<>(screens ? Path.SCREENED : path, request);
+    }
+
+    /** The key that selects the region of these requests has not been authorized. */
+    private static boolean isTransaction(Object request, KeyScope scope) {
+        return scope instanceof KeyScope.Anchored
+                || (request instanceof ResolveWriteRequest resolve && resolve.getCommit());
+    }
+
+    /** An empty range is authorized even if its bounds are outside the permitted prefixes. */
+    private static boolean isEmptyRange(KeyScope scope) {
+        return switch (scope) {
+            case KeyScope.WholeRange(var range) -> range.isEmpty();
+            case KeyScope.ScanRange(var range, _) -> range.isEmpty();
+            default -> false;
+        };
+    }
+
+    private static boolean hasUnalignedId(List<Bytes> leaseIds) {
+        return !leaseIds.stream().allMatch(AlignedLeaseIds::isAligned);
+    }
+
+    private <Q> Q withWiderRange(Q request) {
+        KeyRange range =
+                mask().widen(
+                                KvRequestValidator.range(
+                                        MessageFields.get(request, "start_key", ByteString.class),
+                                        MessageFields.get(request, "end_key", ByteString.class)));
+        return MessageFields.with(
+                MessageFields.with(request, "start_key", toProto(range.startInclusive())),
+                "end_key",
+                toProto(range.endExclusive()));
     }
 
     /** Returns the keys that select the region. The sender need not be able to read them. */
@@ -82,7 +147,7 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
             case KeyScope.Keys(var keys) -> keys;
             case KeyScope.Routing(KeyScope.Keys(var keys)) -> keys;
             case KeyScope.Routing _, KeyScope.Anchored _ -> List.of(scope.firstKey());
-            // The bounds of an empty range can lie outside the permitted prefixes.
+
             case KeyScope.WholeRange(var range) ->
                     List.of(range.startInclusive(), range.endExclusive());
             case KeyScope.ScanRange(var range, _) ->
@@ -134,7 +199,9 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
 
     /** Removes the store and the region of a hidden key from the message of a timeout. */
     RequestFailure maskForwarded(Object request, KeyScope scope, RequestFailure failure) {
-        boolean hasHiddenKey = !routingKeys(request, scope).stream().allMatch(mask()::isVisible);
+        boolean hasHiddenKey =
+                KvMethod.isInGap(MessageFields.context(request))
+                        || !routingKeys(request, scope).stream().allMatch(mask()::isVisible);
         return hasHiddenKey && failure.code() == RequestFailure.Code.UNAVAILABLE
                 ? new RequestFailure(
                         failure.code(),

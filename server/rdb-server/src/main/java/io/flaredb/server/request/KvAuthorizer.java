@@ -84,6 +84,13 @@ public record KvAuthorizer(AccessControl access) {
         }
     }
 
+    /** Returns true also for a node, whose part of a transaction may be that of any user. */
+    boolean mayHideBoundariesFrom(CallerIdentity caller) {
+        return access.isEnabled()
+                && (caller.kind() == CallerIdentity.Kind.NODE
+                        || !access.privilegesOrNone(caller).allows(KeyAccess.READ, KeyRange.ALL));
+    }
+
     /** Checks the write permission without recording a denial. */
     boolean mayWrite(CallerIdentity caller, KeyScope scope) {
         try {

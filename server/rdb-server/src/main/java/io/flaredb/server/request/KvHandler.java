@@ -77,6 +77,7 @@ public final class KvHandler {
     private final WriteHandler writes;
     private final ReservingReadHandler reservingReads;
     private final KvAuthorizer authorizer;
+
     private final SlowRequestLog slowLog;
     private final RegionRouter router;
     private final TrafficMeter traffic;
@@ -107,6 +108,8 @@ public final class KvHandler {
             Consumer<Throwable> onCorruption) {
         this.router = router;
         this.traffic = traffic;
+
+        this.authorizer = new KvAuthorizer(environment.accessControl());
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads =
                 new ReadHandler(
@@ -122,9 +125,10 @@ public final class KvHandler {
                         transactions.lockWaits(),
                         readConsistency,
                         new SessionOwners(),
+                        authorizer,
                         environment.clock(),
                         clusterVersion);
-        this.authorizer = new KvAuthorizer(environment.accessControl());
+
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
         new RestoreOperations(
                         engine, authorizer, namespaceGuard, router, environment.meterRegistry())
@@ -172,7 +176,7 @@ public final class KvHandler {
                 track(method, logName, target.getRegionId(), context, responder);
         var guard = new BoundaryGuard(router, authorizer, context.caller());
         KvOperation<R> operation;
-        boolean mustForward;
+        BoundaryGuard.Plan<Q> plan;
         try {
             KvRequestValidator.checkSize(
                     ((Message) request).getSerializedSize(), HeapBudget.HEAP_BYTES);
@@ -180,12 +184,18 @@ public final class KvHandler {
                 CallerIdentity user = authorizer.onBehalfOf(logName, context.caller(), target);
                 inFlight = inFlight.withContext(new ForwardedContext(user, context, () -> false));
             }
+            CallerIdentity caller = inFlight.context().caller();
             operation =
                     authorizer.authorize(
-                            logName,
-                            inFlight.context().caller(),
-                            operations.prepare(method, request, inFlight.context().caller()));
-            mustForward = guard.mustForward(logName, request, target, operation.scope());
+                            logName, caller, operations.prepare(method, request, caller));
+            plan = guard.plan(logName, request, target, operation.scope());
+            if (!plan.request().equals(request)) {
+                operation =
+                        authorizer.authorize(
+                                logName,
+                                caller,
+                                operations.prepare(method, plan.request(), caller));
+            }
         } catch (RuntimeException e) {
             inFlight.fail(e);
             return;
@@ -201,12 +211,17 @@ public final class KvHandler {
             responder.respond(
                     method.errorResponse(
                             RegionErrors.regionNotFound(target.getRegionId()).error()));
-        } else if (mustForward) {
+        } else if (plan.path() != BoundaryGuard.Path.IN_REGION) {
             Q forwarded =
                     needsFingerprint
-                            ? MessageFields.withRequestId(request, operation.id())
-                            : request;
-            forward(method, intoGap(forwarded, target), operation, inFlight, guard);
+                            ? MessageFields.withRequestId(plan.request(), operation.id())
+                            : plan.request();
+            forward(
+                    method,
+                    new BoundaryGuard.Plan<>(plan.path(), intoGap(forwarded, target)),
+                    operation,
+                    inFlight,
+                    guard);
         } else {
             executeInRegion(target, operation, inFlight, guard);
         }
@@ -324,10 +339,12 @@ public final class KvHandler {
 
     private <Q, R> void forward(
             KvMethod<Q, R> method,
-            Q request,
+            BoundaryGuard.Plan<Q> plan,
             KvOperation<R> operation,
             InFlightRequest<R> inFlight,
             BoundaryGuard guard) {
+        Q request = plan.request();
+        boolean isScreened = plan.path() == BoundaryGuard.Path.SCREENED;
         RequestForwarder current = forwarder;
         if (current == null) {
             inFlight.fail(
@@ -336,6 +353,7 @@ public final class KvHandler {
             return;
         }
         if (AdmissionControl.isQueueBlocked()
+                && !isScreened
                 && !method.context(request).getStaleRead()
                 // Its other leases may be in available regions.
                 && !(request instanceof LeaseKeepAliveRequest renewal
@@ -347,11 +365,7 @@ public final class KvHandler {
         AtomicBoolean ended = new AtomicBoolean();
         var attempts =
                 new ForwardedContext(inFlight.context().caller(), inFlight.context(), ended::get);
-        current.forward(
-                method,
-                request,
-                attempts,
-                localAttempt(method.context(request), operation, inFlight.withContext(attempts)),
+        Responder<R> responder =
                 Responder.of(
                         response -> {
                             ended.set(true);
@@ -367,7 +381,15 @@ public final class KvHandler {
                                 inFlight.fail(
                                         guard.maskForwarded(request, operation.scope(), failure));
                             }
-                        }));
+                        });
+        if (isScreened) {
+            current.forwardScreened(method, request, attempts, responder);
+        } else {
+            var local =
+                    localAttempt(
+                            method.context(request), operation, inFlight.withContext(attempts));
+            current.forward(method, request, attempts, local, responder);
+        }
     }
 
     /** Returns null unless this store leads a region that can serve the whole operation. */

@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -425,6 +426,12 @@ final class KvOperations {
                     ResponseMapper::resolveCommit);
         }
         if (request.getLease()) {
+            int size = request.getKey().size();
+            if (size != ExpiryLimits.LEASE_ID_PREFIX_BYTES && size != ExpiryLimits.LEASE_ID_BYTES) {
+                throw new IllegalArgumentException(
+                        "key is %d bytes; with lease it must be the id_prefix of a grant or the lease_id of a revocation"
+                                .formatted(size));
+            }
             return new Resolve<>(
                     new KeyScope.Routing(KeyScope.of(KvRequestValidator.key(request.getKey()))),
                     request.getRequestId(),

@@ -21,4 +21,8 @@ public interface RequestForwarder {
             RequestContext context,
             ClusterClient.@Nullable LocalAttempt<R> local,
             Responder<R> responder);
+
+    /** Like {@link #forward}, but with {@link ClusterClient#sendScreened}. */
+    <Q, R> void forwardScreened(
+            KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder);
 }

@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -46,6 +47,7 @@ record WriteHandler(
         LockWaitQueue lockWaits,
         Consistency readConsistency,
         SessionOwners owners,
+        KvAuthorizer authorizer,
         TimeSource clock,
         ClusterVersion clusterVersion) {
     /** An empty request ID means the same as an absent one. The embedded store sends it. */
@@ -183,7 +185,18 @@ record WriteHandler(
 
     private <R> CompletableFuture<R> checkLeasesAndPropose(
             LeaderTenure tenure, KvOperation.Write<R> write, InFlightRequest<?> request) {
-        Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), tenure.range());
+        Set<Bytes> attached = write.command().attachedLeases();
+        if (attached.isEmpty()) {
+            return propose(tenure, write, write.command(), request);
+        }
+        boolean isScreened =
+                !attached.stream().allMatch(AlignedLeaseIds::isAligned)
+                        && authorizer.mayHideBoundariesFrom(request.context().caller());
+        // The state machine checks the leases of its own region.
+        Set<Bytes> otherLeases =
+                attached.stream()
+                        .filter(id -> !isOwn(id, tenure.range(), isScreened))
+                        .collect(Collectors.toSet());
         if (otherLeases.isEmpty()) {
             return propose(tenure, write, write.command(), request);
         }
@@ -191,6 +204,7 @@ record WriteHandler(
                 write.command(),
                 request.user(),
                 otherLeases,
+                isScreened,
                 rejection ->
                         propose(
                                 tenure,
@@ -199,14 +213,13 @@ record WriteHandler(
                                 request));
     }
 
-    /** Returns the attached leases that the region's state machine cannot check itself. */
-    private static Set<Bytes> leasesOfOtherRegions(Command command, KeyRange range) {
-        Set<Bytes> leaseIds = command.attachedLeases();
-        return leaseIds.isEmpty()
-                ? leaseIds
-                : leaseIds.stream()
-                        .filter(leaseId -> !range.contains(leaseId))
-                        .collect(Collectors.toSet());
+    /** A screened check must not depend on which side of the region's boundary an ID lies. */
+    private static boolean isOwn(Bytes leaseId, KeyRange region, boolean isScreened) {
+        if (!isScreened || AlignedLeaseIds.isAligned(leaseId)) {
+            return region.contains(leaseId);
+        }
+        KeyRange neighborhood = AlignedLeaseIds.neighborhood(leaseId);
+        return neighborhood.intersect(region).equals(neighborhood);
     }
 
     /** Proposes {@code command} under the write's request ID. */

@@ -33,11 +33,11 @@ class LeaseLookupTest {
                             InsecureChannelCredentials.create(),
                             leader.localRegions())) {
                 var lookup = new LeaseLookup(() -> cluster);
-                assertThat(lookup.findEnded(UNKNOWN).join()).containsAll(UNKNOWN);
+                assertThat(lookup.findEnded(UNKNOWN, false).join()).containsAll(UNKNOWN);
 
                 stores.stop(3 - leaderId);
 
-                assertThatThrownBy(lookup.findEnded(UNKNOWN)::join)
+                assertThatThrownBy(lookup.findEnded(UNKNOWN, false)::join)
                         .isInstanceOf(CompletionException.class);
             }
         }

@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.bytes.internal.LockLeaseIds;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
@@ -43,7 +44,7 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
     /** Small, because each revocation sends a request to every region. */
     private static final int CONCURRENT_REVOCATIONS = 16;
 
-    /** Knowing a lease's ID allows attaching keys to it, so IDs must be hard to guess. */
+    /** Knowing a lease's ID allows attaching keys to it. */
     private static final SecureRandom RANDOM = new SecureRandom();
 
     @Override
@@ -80,7 +81,7 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
         ArgumentValidator.checkLeaseTtl(ttlMs);
         byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES];
         RANDOM.nextBytes(bytes);
-        Bytes prefix = LockLeaseIds.prefixOf(bytes, isForLock);
+        Bytes prefix = AlignedLeaseIds.align(LockLeaseIds.prefixOf(bytes, isForLock));
         return new LeaseRequests(kv, deadline)
                 .grant(prefix, ttlMs)
                 .thenApply(AsyncLeaseClient::toLeaseId);
@@ -175,7 +176,9 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
                                 "maxKeys is " + maxKeys + "; it must not be negative");
                     }
                     LeaseRequests requests = new LeaseRequests(kv, deadline);
-                    return requests.get(List.of(id.bytes()))
+                    // The console calls this for its users.
+                    return new LeaseScreen(kv, deadline)
+                            .get(List.of(id.bytes()))
                             .thenCompose(found -> describe(id, found.get(0), requests, maxKeys));
                 });
     }

@@ -6,6 +6,7 @@ import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 import com.google.common.collect.MapMaker;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
@@ -16,6 +17,7 @@ import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.AsyncWatchClient;
 import io.flaredb.client.internal.operation.KeepAliveSender;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -43,6 +45,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntConsumer;
+import java.util.function.UnaryOperator;
 
 /**
  * Runs the lock recipe in a store, on behalf of the callers of {@code lockpb.proto}. Thread-safe.
@@ -216,11 +219,22 @@ public final class DelegatedLocks {
                                 : CompletableFuture.completedFuture(false));
     }
 
-    /** Revokes the lease of a lock, and waits until the lock's key is deleted. */
-    public CompletableFuture<?> release(LockHandle lock, RegionContext user, Deadline deadline) {
-        LockKeys keys = new LockKeys(toBytes(lock.getName()));
-        return new LeaseRequests(writerOf(user), deadline)
-                .revoke(leaseOf(lock).bytes(), keys.range());
+    /**
+     * Revokes the lease of a lock, and waits until the lock's key is deleted.
+     *
+     * @param widen moves the bounds of a range to keys that the user may see
+     */
+    public CompletableFuture<?> release(
+            LockHandle lock, RegionContext user, UnaryOperator<KeyRange> widen, Deadline deadline) {
+        KeyRange keys = widen.apply(new LockKeys(toBytes(lock.getName())).range());
+        Bytes lease = leaseOf(lock).bytes();
+        var leases = new LeaseRequests(writerOf(user), deadline);
+        return new LeaseScreen(leases.kv(), deadline)
+                .rejects(lease)
+                .thenCompose(rejected ->
+                        rejected
+                                ? leases.release(lease, keys)
+                                : leases.revoke(lease, keys).thenAccept(_ -> {}));
     }
 
     private static LeaseId leaseOf(LockHandle lock) {

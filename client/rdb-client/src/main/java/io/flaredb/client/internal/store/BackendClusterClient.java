@@ -11,6 +11,7 @@ import io.flaredb.client.internal.consistency.ConsistentReader;
 import io.flaredb.client.internal.consistency.ReadValidator;
 import io.flaredb.client.internal.consistency.SnapshotBatcher;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.session.RegionSessions;
@@ -37,6 +38,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.grpc.Context;
 import java.util.Collection;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -116,6 +118,20 @@ public final class BackendClusterClient implements ClusterClient {
                             kv ->
                                     new ForwardedRequest(kv, deadline, limit, timer)
                                             .start(method, request));
+        });
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendScreened(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        return detached(() -> {
+            KvSender sender = new ContextSender(() -> user, senderFor(method, request, user));
+            return new ScreenedRequest(new ForwardedRequest(sender, deadline, limit, timer))
+                    .start(method, request);
         });
     }
 
@@ -221,6 +237,14 @@ public final class BackendClusterClient implements ClusterClient {
         // The leases of this store must not wait for the routes of the others.
         var groups = leaseIds.stream().collect(partitioningBy(id -> local.findLed(id) != null));
         return Futures.forEach(groups.values(), ids -> detached(() -> requests.get(ids, each)));
+    }
+
+    @Override
+    public CompletableFuture<Void> readLeasesScreened(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        var screen =
+                new LeaseScreen(new LocalFirstSender(local, backend.coordinationKv()), deadline);
+        return detached(() -> screen.get(List.copyOf(leaseIds), each));
     }
 
     @Override

@@ -105,6 +105,14 @@ public interface ClusterClient extends AutoCloseable {
             PageLimit limit,
             Deadline deadline);
 
+    /** Like {@link #send} for a lease request, but reveals no region boundary through its IDs. */
+    <Q, R> CompletableFuture<R> sendScreened(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline);
+
     /** Sends a request as the store, to the region that contains its {@code key} field. */
     <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
 
@@ -138,6 +146,10 @@ public interface ClusterClient extends AutoCloseable {
      * @return completes after all regions; fails if any lease could not be read
      */
     CompletableFuture<Void> readLeases(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline);
+
+    /** Like {@link #readLeases} for distinct IDs, but reveals no region boundary through them. */
+    CompletableFuture<Void> readLeasesScreened(
             Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline);
 
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);

@@ -2,8 +2,8 @@ package io.flaredb.client.internal.store;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AccessDeniedException;
-import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
@@ -14,6 +14,8 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 
 /**
  * Renews the leases of one request in their regions. If the request allows it, the response omits
@@ -34,8 +36,11 @@ final class ForwardedRenewal {
         this.allowsPartial = request.getAllowPartial();
     }
 
-    CompletableFuture<LeaseKeepAliveResponse> send(LeaseRequests leases, Timer timer) {
-        leases.keepAlive(ids.stream().distinct().toList(), ttls::put)
+    CompletableFuture<LeaseKeepAliveResponse> send(
+            BiFunction<List<Bytes>, BiConsumer<Bytes, Long>, CompletableFuture<Void>> renew,
+            Deadline deadline,
+            Timer timer) {
+        renew.apply(ids.stream().distinct().toList(), ttls::put)
                 .whenComplete((_, error) -> {
                     // Beside a denied lease, a partial response would show which IDs share its
                     // region.
@@ -48,8 +53,7 @@ final class ForwardedRenewal {
                     }
                 });
         if (allowsPartial) {
-            long waitNanos =
-                    Math.clamp(leases.deadline().timeoutNanos() / WAIT_DIVISOR, 1, MAX_WAIT_NANOS);
+            long waitNanos = Math.clamp(deadline.timeoutNanos() / WAIT_DIVISOR, 1, MAX_WAIT_NANOS);
             timer.poll(
                     result,
                     waitNanos,

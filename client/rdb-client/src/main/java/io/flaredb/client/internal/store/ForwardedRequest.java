@@ -123,7 +123,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
             }
             case LeaseGrantRequest grant -> leases.grant(idPrefix(grant), grant.getTtlMs());
             case LeaseKeepAliveRequest keepAlive ->
-                    new ForwardedRenewal(keepAlive).send(leases, timer);
+                    new ForwardedRenewal(keepAlive).send(leases::keepAlive, deadline, timer);
             // A client that follows routes deletes the keys itself, in the range that it needs.
             case LeaseRevokeRequest revoke when KvMethod.isInGap(revoke.getContext()) ->
                     leases.end(toBytes(revoke.getLeaseId()));
@@ -153,7 +153,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
     /**
      * A retry must reach the same region through any node, so its request ID determines the prefix.
      */
-    private static Bytes idPrefix(LeaseGrantRequest request) {
+    static Bytes idPrefix(LeaseGrantRequest request) {
         if (!request.getIdPrefix().isEmpty()) {
             return toBytes(request.getIdPrefix());
         }

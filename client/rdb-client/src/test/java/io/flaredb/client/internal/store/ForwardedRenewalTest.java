@@ -33,7 +33,10 @@ class ForwardedRenewalTest {
                         .addLeaseIds(copyFromUtf8("z".repeat(16)));
         try (Timer timer = new Timer("test")) {
             var leases = new LeaseRequests(new TwoRegions(), Deadline.after(Duration.ofMinutes(1)));
-            var response = new ForwardedRenewal(request.build()).send(leases, timer).join();
+            var response =
+                    new ForwardedRenewal(request.build())
+                            .send(leases::keepAlive, leases.deadline(), timer)
+                            .join();
 
             assertThat(response.getPendingList()).containsExactly(1);
         }

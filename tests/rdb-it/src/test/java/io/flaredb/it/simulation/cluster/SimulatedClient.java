@@ -357,6 +357,16 @@ public final class SimulatedClient implements ClusterClient {
     }
 
     @Override
+    public <Q, R> CompletableFuture<R> sendScreened(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        throw new UnsupportedOperationException("access control is off");
+    }
+
+    @Override
     public <Q, R> CompletableFuture<R> sendLocalFirst(
             LocalAttempt<R> attempt,
             KvMethod<Q, R> method,
@@ -483,6 +493,12 @@ public final class SimulatedClient implements ClusterClient {
         return new LeaseRequests(new SimulatedSender(this), deadline)
                 .get(List.copyOf(leaseIds), each)
                 .thenRunAsync(() -> {}, task -> process.after(delayNanos, task));
+    }
+
+    @Override
+    public CompletableFuture<Void> readLeasesScreened(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        throw new UnsupportedOperationException("access control is off");
     }
 
     @Override
