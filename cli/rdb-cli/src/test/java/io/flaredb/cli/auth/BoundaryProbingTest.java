@@ -13,6 +13,7 @@ import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.proto.kv.CasPutRequest;
@@ -249,9 +250,9 @@ class BoundaryProbingTest {
         assertThat(revoke(lease, revocation)).isEqualTo(revoke(lease, revocation));
     }
 
-    /** A store of an earlier release also keeps the prefix of an attempt. */
+    /** An attempt from before an upgrade has also kept its prefix. */
     @Test
-    void retryGrantsNoSecondLeaseAfterThePermissionsHaveChanged() {
+    void retriesKeepTheirResultsAfterThePermissionsHaveChanged() {
         root.auth().createRole("reader");
         root.auth().grant("reader", Permission.READ, Bytes.EMPTY);
         root.auth().createUser("changing", "reader");
@@ -262,11 +263,55 @@ class BoundaryProbingTest {
         ByteString lease = grant(stub, BELOW, asReader);
         root.auth().revokeRole("changing", "reader");
         assertThat(grant(stub, BELOW, asReader)).isEqualTo(lease);
-        grant(stub, BELOW, asOther);
+        ByteString moved = grant(stub, BELOW, asOther);
         root.auth().grantRole("changing", "reader");
+        var resolve =
+                ResolveWriteRequest.newBuilder()
+                        .setRequestId(asOther)
+                        .setKey(BELOW.substring(0, 8))
+                        .setLease(true)
+                        .build();
+        assertThat(stub.resolveWrite(resolve).getLeaseGrant().getLeaseId()).isEqualTo(moved);
         assertThatThrownBy(() -> grant(stub, BELOW, asOther)).hasMessageStartingWith("ABORTED");
 
         assertThat(root.leases().list("changing", null, 10)).hasSize(2);
+
+        root.auth().revokeRole("changing", "reader");
+        var revoke = LeaseRevokeRequest.newBuilder().setRequestId(newSession()).setLeaseId(lease);
+        assertThat(stub.leaseRevoke(revoke.build()).hasLeaseEnded()).isFalse();
+        assertThat(stub.leaseRevoke(revoke.build()).hasLeaseEnded()).as("a retry").isFalse();
+        assertThat(stub.leaseRevoke(revoke.setRequestId(newSession()).build()).hasLeaseEnded())
+                .isTrue();
+    }
+
+    @Test
+    void grantWithinARouteIsAlignedToo() {
+        RegionInfo first = root.cluster().regions().getFirst();
+        var request =
+                LeaseGrantRequest.newBuilder()
+                        .setIdPrefix(copyFromUtf8("AAAAAAAA"))
+                        .setTtlMs(HOUR_MS);
+        request.getContextBuilder()
+                .setRegionId(first.id())
+                .getRegionEpochBuilder()
+                .setConfVersion(first.epoch().confVersion())
+                .setVersion(first.epoch().version());
+
+        assertThat(kv.leaseGrant(request.build()).getLeaseId().substring(0, 4))
+                .isEqualTo(ByteString.fromHex("41feed41"));
+    }
+
+    @Test
+    void grantFollowsSplitsAndMergesThatTheStoreHasNotCached() {
+        Cluster admin = root.cluster();
+        ByteString id = copyFromUtf8("0aaaaaaaaaaaaaaa");
+        long first = admin.regions().getFirst().id();
+        grant(kv, id, newSession());
+
+        long second = admin.splitRegion(utf8("0m"));
+        assertThat(grant(kv, id, newSession())).hasSize(16);
+        admin.mergeRegions(first, second);
+        assertThat(grant(kv, id, newSession())).hasSize(16);
     }
 
     @Test

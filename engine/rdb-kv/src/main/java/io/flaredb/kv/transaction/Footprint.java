@@ -35,6 +35,13 @@ public record Footprint(
         return ofRange(range, false);
     }
 
+    /** Takes ranges that are not empty. */
+    public static Footprint readingRanges(List<KeyRange> ranges) {
+        return ranges.isEmpty()
+                ? NONE
+                : new Footprint(List.of(), List.of(), Set.of(), ranges, false);
+    }
+
     public static Footprint writing(Bytes key) {
         return new Footprint(List.of(), List.of(key), Set.of(), List.of(), false);
     }

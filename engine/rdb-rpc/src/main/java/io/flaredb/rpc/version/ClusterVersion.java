@@ -21,7 +21,10 @@ public final class ClusterVersion {
     /** The highest version that this release supports. */
     public static final int LATEST = 16;
 
-    /** The gate of format 18: fingerprints in request IDs, and wall-clock times in stamps. */
+    /**
+     * The gate of format 18 (fingerprints in request IDs, wall-clock times in stamps), and of
+     * aligned grants.
+     */
     public static final int FORMAT_18 = 16;
 
     /**

@@ -5,8 +5,10 @@ import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.AlignedLeaseIds;
+import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.KeyNotInRegion;
 import io.flaredb.proto.kv.KvMethod;
@@ -18,6 +20,7 @@ import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.ResolveWriteRequest;
@@ -27,6 +30,7 @@ import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -37,7 +41,11 @@ import java.util.List;
  * Keeps the key-value requests of one sender from revealing the boundaries that its {@link
  * BoundaryMask} hides. A node that forwards a request is its sender, and sees all boundaries.
  */
-record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentity sender) {
+record BoundaryGuard(
+        RegionRouter router,
+        KvAuthorizer authorizer,
+        ClusterVersion version,
+        CallerIdentity sender) {
 
     enum Path {
         IN_REGION,
@@ -66,7 +74,10 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
         Path direct = target.getRegionId() == 0 ? Path.FORWARDED : Path.IN_REGION;
         Privileges privileges = privileges();
         if (privileges.allows(KeyAccess.READ, KeyRange.ALL)) {
-            return new Plan<>(direct, request);
+            // The user may have had fewer permissions when it sent the grant.
+            boolean mayHaveMoved =
+                    sender.kind() == CallerIdentity.Kind.USER && resolvesUnalignedGrant(request);
+            return new Plan<>(mayHaveMoved ? Path.SCREENED : direct, request);
         }
         List<Bytes> hidden = keys.stream().filter(key -> !isRoutable(key, target)).toList();
         if (isTransaction(request, scope)) {
@@ -88,17 +99,58 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
         if (!coarse.equals(request)) {
             return new Plan<>(Path.FORWARDED, coarse);
         }
-        boolean screens =
-                switch (request) {
-                    case LeaseGrantRequest grant ->
-                            grant.getIdPrefix().isEmpty() || hasUnalignedId(hidden);
-                    case LeaseGetRequest _, LeaseKeepAliveRequest _, LeaseRevokeRequest _ ->
-                            hasUnalignedId(hidden);
-                    case ResolveWriteRequest resolve ->
-                            resolve.getLease() && !resolve.getCommit() && hasUnalignedId(hidden);
-                    default -> false;
-                };
-        return new Plan<>(screens ? Path.SCREENED : path, request);
+        if (path != direct
+                && (request instanceof RawBatchPutRequest
+                        || request instanceof DeleteRangeRequest)) {
+            rejectIfBeyondRoute(scope, target);
+            return new Plan<>(Path.IN_REGION, request);
+        }
+        return new Plan<>(needsScreen(request, hidden) ? Path.SCREENED : path, request);
+    }
+
+    private boolean needsScreen(Object request, List<Bytes> hidden) {
+        return switch (request) {
+            // An older store would not find an aligned grant when it resolves one.
+            case LeaseGrantRequest grant ->
+                    hasOnlyMaskingNodes() && mustAlign(toBytes(grant.getIdPrefix()));
+            case LeaseGetRequest _, LeaseKeepAliveRequest _, LeaseRevokeRequest _ ->
+                    hasUnalignedId(hidden);
+            case ResolveWriteRequest resolve when resolve.getLease() && !resolve.getCommit() ->
+                    resolvesUnalignedGrant(resolve) || hasUnalignedId(hidden);
+            default -> false;
+        };
+    }
+
+    /** Also within a route, because the lease would show where a later split falls. */
+    private boolean mustAlign(Bytes prefix) {
+        return prefix.isEmpty() || !(AlignedLeaseIds.isAligned(prefix) || mask().isVisible(prefix));
+    }
+
+    private static boolean resolvesUnalignedGrant(Object request) {
+        return request instanceof ResolveWriteRequest resolve
+                && resolve.getLease()
+                && !resolve.getCommit()
+                && resolve.getKey().size() == ExpiryLimits.LEASE_ID_PREFIX_BYTES
+                && !AlignedLeaseIds.isAligned(toBytes(resolve.getKey()));
+    }
+
+    /**
+     * A client resolves a write that names a region in that region alone, so the store must not
+     * divide it. The error makes the client find the gap, once its routes can have one.
+     */
+    private void rejectIfBeyondRoute(KeyScope scope, RegionContext target) {
+        RegionPeer region = router.find(target.getRegionId());
+        if (region == null || !hasOnlyMaskingNodes()) {
+            return;
+        }
+        KeyRange route = mask().shrink(region.range());
+        if (route.isEmpty() || !scope.isWithin(route)) {
+            throw keyNotInRegion(scope.firstKey());
+        }
+    }
+
+    private boolean hasOnlyMaskingNodes() {
+        return version.allows(ClusterVersion.FORMAT_18);
     }
 
     /** The key that selects the region of these requests has not been authorized. */
@@ -147,7 +199,6 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
             case KeyScope.Keys(var keys) -> keys;
             case KeyScope.Routing(KeyScope.Keys(var keys)) -> keys;
             case KeyScope.Routing _, KeyScope.Anchored _ -> List.of(scope.firstKey());
-
             case KeyScope.WholeRange(var range) ->
                     List.of(range.startInclusive(), range.endExclusive());
             case KeyScope.ScanRange(var range, _) ->
@@ -157,9 +208,13 @@ record BoundaryGuard(RegionRouter router, KvAuthorizer authorizer, CallerIdentit
 
     private void rejectIfVisible(Bytes key) {
         if (mask().isVisible(key)) {
-            var error = KeyNotInRegion.newBuilder().setKey(toProto(key));
-            throw new RegionException(RegionError.newBuilder().setKeyNotInRegion(error).build());
+            throw keyNotInRegion(key);
         }
+    }
+
+    private static RegionException keyNotInRegion(Bytes key) {
+        var error = KeyNotInRegion.newBuilder().setKey(toProto(key));
+        return new RegionException(RegionError.newBuilder().setKeyNotInRegion(error).build());
     }
 
     private boolean isRoutable(Bytes key, RegionContext target) {

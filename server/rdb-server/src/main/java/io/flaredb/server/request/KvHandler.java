@@ -77,7 +77,7 @@ public final class KvHandler {
     private final WriteHandler writes;
     private final ReservingReadHandler reservingReads;
     private final KvAuthorizer authorizer;
-
+    private final ClusterVersion clusterVersion;
     private final SlowRequestLog slowLog;
     private final RegionRouter router;
     private final TrafficMeter traffic;
@@ -108,13 +108,12 @@ public final class KvHandler {
             Consumer<Throwable> onCorruption) {
         this.router = router;
         this.traffic = traffic;
-
+        this.clusterVersion = clusterVersion;
         this.authorizer = new KvAuthorizer(environment.accessControl());
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads =
                 new ReadHandler(
                         router, readPool, readConsistency, transactions.lockWaits(), onCorruption);
-
         this.reservingReads =
                 new ReservingReadHandler(router, writeAdmission, reads, transactions.lockWaits());
         this.writes =
@@ -128,7 +127,6 @@ public final class KvHandler {
                         authorizer,
                         environment.clock(),
                         clusterVersion);
-
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
         new RestoreOperations(
                         engine, authorizer, namespaceGuard, router, environment.meterRegistry())
@@ -174,7 +172,7 @@ public final class KvHandler {
         String logName = method.logName(request);
         InFlightRequest<R> inFlight =
                 track(method, logName, target.getRegionId(), context, responder);
-        var guard = new BoundaryGuard(router, authorizer, context.caller());
+        var guard = new BoundaryGuard(router, authorizer, clusterVersion, context.caller());
         KvOperation<R> operation;
         BoundaryGuard.Plan<Q> plan;
         try {
@@ -436,7 +434,7 @@ public final class KvHandler {
                                 regionId(),
                                 request.context(),
                                 responder),
-                        new BoundaryGuard(router, authorizer, CallerIdentity.NODE));
+                        new BoundaryGuard(router, authorizer, clusterVersion, CallerIdentity.NODE));
                 return outcome;
             }
         };

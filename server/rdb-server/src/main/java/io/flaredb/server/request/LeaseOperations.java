@@ -189,7 +189,7 @@ record LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonit
                                 monitor.keys(
                                         leaseId,
                                         privileges.readableParts(range.intersect(region.range())))),
-                Footprint.reading(range));
+                Footprint.readingRanges(privileges.readableParts(range)));
     }
 
     /** Needs no permission, because it only hastens a deletion that is certain. */

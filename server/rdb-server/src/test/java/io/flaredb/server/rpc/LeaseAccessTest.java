@@ -48,7 +48,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests the authorization, validation and metrics of the lease RPCs. */
 @Timeout(60)
 class LeaseAccessTest {
-    private static final ByteString PREFIX = ByteString.copyFromUtf8("prefix-1");
+    private static final ByteString PREFIX = ByteString.fromHex("70feed0000000001");
 
     @TempDir Path dataDir;
     private final MeterRegistry meters = new SimpleMeterRegistry();
@@ -174,7 +174,7 @@ class LeaseAccessTest {
         for (Runnable call : ownerCalls("bob", lease)) {
             assertThatThrownBy(call::run)
                     .hasMessageContaining(
-                            "PERMISSION_DENIED: user \"bob\" does not own the lease 7072656669782d31");
+                            "PERMISSION_DENIED: user \"bob\" does not own the lease 70feed0000000001");
         }
         assertThat(meters.get("flaredb.leases").gauge().value()).isOne();
 

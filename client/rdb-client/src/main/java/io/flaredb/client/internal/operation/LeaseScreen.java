@@ -7,11 +7,11 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.AlignedLeaseIds;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -24,6 +24,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -31,17 +32,26 @@ import java.util.stream.Stream;
  *
  * <p>An ID is <i>suspect</i> if it is not {@linkplain AlignedLeaseIds aligned}, and several regions
  * have IDs with its first byte. The user may have made it up to find their boundaries, from
- * sessions, log positions, metrics or response times. All those regions therefore get the same
- * read, and only an ID that turns out to have a lease is used further.
+ * sessions, log positions, metrics or response times. All those regions therefore get a read of the
+ * same size, and only an ID that turns out to have a lease is used further.
  */
 public record LeaseScreen(KvSender kv, Deadline deadline) {
 
-    /**
-     * The IDs of one call.
-     *
-     * @param decoys an ID for each region that shares a first byte with a suspect, but has none
-     */
-    private record Triage(List<Bytes> harmless, List<Bytes> suspects, List<Bytes> decoys) {}
+    /** The most suspects and decoys that one call may read. */
+    private static final int MAX_READS = 100_000;
+
+    /** The unaligned IDs of a call that have one first byte, and the regions of that byte. */
+    private record Neighbors(List<Bytes> ids, List<KeyRange> regions) {
+
+        boolean areSuspect() {
+            return regions.size() > 1;
+        }
+
+        /** Returns the IDs, and the decoys that give each region as many as there are IDs. */
+        Stream<Bytes> withDecoys() {
+            return regions.stream().flatMap(region -> fill(region, ids));
+        }
+    }
 
     /** Returns the state of each lease. */
     public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
@@ -97,44 +107,46 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
                 ids.stream().collect(partitioningBy(AlignedLeaseIds::isAligned));
         return CompletableFuture.allOf(
                 send.apply(Objects.requireNonNull(byAlignment.get(true))),
-                triage(Objects.requireNonNull(byAlignment.get(false)))
-                        .thenCompose(triage ->
-                                CompletableFuture.allOf(
-                                        send.apply(triage.harmless()),
-                                        readSuspects(triage, eachSuspect))));
+                locate(Objects.requireNonNull(byAlignment.get(false)))
+                        .thenCompose(groups -> {
+                            List<Bytes> harmless =
+                                    groups.stream()
+                                            .filter(group -> !group.areSuspect())
+                                            .flatMap(group -> group.ids().stream())
+                                            .toList();
+                            var suspects =
+                                    readSuspects(
+                                            groups.stream().filter(Neighbors::areSuspect).toList(),
+                                            eachSuspect);
+                            return CompletableFuture.allOf(send.apply(harmless), suspects);
+                        }));
     }
 
-    private CompletableFuture<Triage> triage(List<Bytes> unaligned) {
-        Queue<Bytes> harmless = new ConcurrentLinkedQueue<>();
-        Queue<Bytes> suspects = new ConcurrentLinkedQueue<>();
-        Queue<Bytes> decoys = new ConcurrentLinkedQueue<>();
-        BiConsumer<List<Bytes>, List<KeyRange>> sort =
-                (neighbors, regions) -> {
-                    if (regions.size() == 1) {
-                        harmless.addAll(neighbors);
-                        return;
-                    }
-                    suspects.addAll(neighbors);
-                    decoys.addAll(decoys(regions, neighbors));
-                };
+    private CompletableFuture<List<Neighbors>> locate(List<Bytes> ids) {
+        Queue<Neighbors> located = new ConcurrentLinkedQueue<>();
+        var groups = ids.stream().collect(groupingBy(AlignedLeaseIds::neighborhood)).entrySet();
         return Futures.forEach(
-                        unaligned.stream()
-                                .collect(groupingBy(AlignedLeaseIds::neighborhood))
-                                .entrySet(),
+                        groups,
                         group ->
                                 KeyPartitioner.split(kv, group.getKey(), deadline)
-                                        .thenAccept(
-                                                regions -> sort.accept(group.getValue(), regions)))
-                .thenApply(_ ->
-                        new Triage(
-                                List.copyOf(harmless), List.copyOf(suspects), List.copyOf(decoys)));
+                                        .thenAccept(regions ->
+                                                located.add(
+                                                        new Neighbors(group.getValue(), regions))))
+                .thenApply(_ -> List.copyOf(located));
     }
 
     /** Reports a live lease at once, and an absent one after all regions have responded. */
     private CompletableFuture<Void> readSuspects(
-            Triage triage, BiConsumer<Bytes, LeaseStatus> each) {
+            List<Neighbors> suspects, BiConsumer<Bytes, LeaseStatus> each) {
+        if (suspects.stream()
+                        .mapToLong(group -> (long) group.ids().size() * group.regions().size())
+                        .sum()
+                > MAX_READS) {
+            throw new InvalidRequestException(
+                    "too many lease IDs of the request start with the same byte; send fewer at a time");
+        }
         Set<Bytes> absent = ConcurrentHashMap.newKeySet();
-        absent.addAll(triage.suspects());
+        suspects.forEach(group -> absent.addAll(group.ids()));
         AtomicInteger unreported = new AtomicInteger(absent.size());
         CompletableFuture<Void> done = new CompletableFuture<>();
         BiConsumer<Bytes, LeaseStatus> reportIfLive =
@@ -148,9 +160,7 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
                 };
         requests()
                 .get(
-                        Stream.concat(triage.suspects().stream(), triage.decoys().stream())
-                                .sorted()
-                                .toList(),
+                        suspects.stream().flatMap(Neighbors::withDecoys).sorted().toList(),
                         reportIfLive)
                 .thenRun(() ->
                         absent.forEach(id -> each.accept(id, LeaseStatus.getDefaultInstance())))
@@ -159,35 +169,26 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
     }
 
     /**
-     * Returns a key in each region that has IDs with the first byte of a prefix, except the region
-     * of the aligned prefix. In its own region, the key is the prefix.
+     * Returns a key in each selected region that has IDs with the first byte of a lease ID or a
+     * prefix. In its own region, that is the given key.
      */
-    public CompletableFuture<List<Bytes>> neighborsOf(Bytes prefix) {
-        Bytes aligned = AlignedLeaseIds.align(prefix);
-        return KeyPartitioner.split(kv, AlignedLeaseIds.neighborhood(prefix), deadline)
-                .thenApply(regions -> {
-                    List<KeyRange> others =
-                            regions.stream().filter(region -> !region.contains(aligned)).toList();
-                    Stream<Bytes> own =
-                            others.stream()
-                                    .filter(region -> region.contains(prefix))
-                                    .map(_ -> prefix);
-                    return Stream.concat(own, decoys(others, List.of(prefix)).stream())
-                            .sorted()
-                            .toList();
-                });
+    public CompletableFuture<List<Bytes>> keysOfRegions(Bytes key, Predicate<KeyRange> isSelected) {
+        return KeyPartitioner.split(kv, AlignedLeaseIds.neighborhood(key), deadline)
+                .thenApply(regions ->
+                        regions.stream()
+                                .filter(isSelected)
+                                .flatMap(region -> fill(region, List.of(key)))
+                                .toList());
     }
 
-    /** Returns an ID for each region that has none of the given ones. */
-    private static List<Bytes> decoys(List<KeyRange> regions, List<Bytes> ids) {
-        List<Bytes> decoys = new ArrayList<>();
-        for (KeyRange region : regions) {
-            Bytes decoy = idAfter(region.startInclusive());
-            if (region.contains(decoy) && ids.stream().noneMatch(region::contains)) {
-                decoys.add(decoy);
-            }
-        }
-        return decoys;
+    /** Returns the IDs that are in a region, and a decoy for each other one while there is room. */
+    private static Stream<Bytes> fill(KeyRange region, List<Bytes> ids) {
+        Stream<Bytes> decoys =
+                Stream.iterate(
+                        idAfter(region.startInclusive()), region::contains, LeaseScreen::idAfter);
+        return Stream.concat(ids.stream().filter(region::contains), decoys)
+                .distinct()
+                .limit(ids.size());
     }
 
     /** Returns an ID just above a key, or zeros if there is none. */

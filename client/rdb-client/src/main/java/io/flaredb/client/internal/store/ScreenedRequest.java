@@ -4,7 +4,6 @@ import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.client.internal.operation.LeaseRequests;
@@ -12,6 +11,7 @@ import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseEnded;
@@ -20,163 +20,169 @@ import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
+import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /**
  * Executes a forwarded lease request through the {@link LeaseScreen}.
  *
  * <p>A grant moves to its {@linkplain AlignedLeaseIds aligned} prefix. Another attempt of it may
- * keep the prefix, as on a store of an earlier release, and must not grant a second lease. Its
- * request ID is therefore resolved first, in all other regions that the first byte can select.
+ * have kept the prefix, as before an upgrade, and must not grant a second lease. Its request ID is
+ * therefore resolved first, in all other regions that the first byte can select.
  */
 record ScreenedRequest(ForwardedRequest forwarded) {
 
-    private static final LeaseEnded ENDED = LeaseEnded.getDefaultInstance();
-
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
     <Q, R> CompletableFuture<R> start(KvMethod<Q, R> method, Q request) {
-
         CompletableFuture<?> response =
                 switch (request) {
                     case LeaseGrantRequest grant -> grant(grant);
-                    case LeaseGetRequest get ->
-                            screen().get(
-                                            get.getLeaseIdsList().stream()
-                                                    .map(KvMessageMapper::toBytes)
-                                                    .toList())
-                                    .thenApply(found ->
-                                            LeaseGetResponse.newBuilder()
-                                                    .addAllLeases(found)
-                                                    .build());
-                    case LeaseKeepAliveRequest renewal ->
-                            new ForwardedRenewal(renewal)
-                                    .send(
-                                            screen()::keepAlive,
-                                            forwarded.deadline(),
-                                            forwarded.timer());
+                    case LeaseGetRequest get -> get(get);
+                    case LeaseKeepAliveRequest renewal -> renew(renewal);
                     case LeaseRevokeRequest revoke -> revoke(revoke);
-                    case ResolveWriteRequest resolve
-                            when resolve.getKey().size() == ExpiryLimits.LEASE_ID_BYTES ->
-                            resolveRevocation(resolve);
-                    case ResolveWriteRequest resolve -> resolveGrant(resolve);
+                    case ResolveWriteRequest resolve ->
+                            resolve(toBytes(resolve.getKey()), resolve.getRequestId());
                     default ->
                             throw new IllegalArgumentException(method + " is not a lease request");
                 };
         return (CompletableFuture<R>) response;
     }
 
+    private CompletableFuture<LeaseGetResponse> get(LeaseGetRequest request) {
+        List<Bytes> ids = request.getLeaseIdsList().stream().map(KvMessageMapper::toBytes).toList();
+        return screen().get(ids)
+                .thenApply(found -> LeaseGetResponse.newBuilder().addAllLeases(found).build());
+    }
+
+    private CompletableFuture<LeaseKeepAliveResponse> renew(LeaseKeepAliveRequest request) {
+        return new ForwardedRenewal(request)
+                .send(screen()::keepAlive, forwarded.deadline(), forwarded.timer());
+    }
+
     private CompletableFuture<LeaseGrantResponse> grant(LeaseGrantRequest request) {
         Bytes prefix = ForwardedRequest.idPrefix(request);
-        var aligned =
-                request.toBuilder().setIdPrefix(toProto(AlignedLeaseIds.align(prefix))).build();
-        return request.getRequestId().equals(RequestId.getDefaultInstance())
-                ? forwarded.start(KvMethod.LEASE_GRANT, aligned)
-                : unlessGranted(
-                        prefix,
-                        request.getRequestId(),
-                        ResolveWriteResponse::getLeaseGrant,
-                        sender -> sender.start(KvMethod.LEASE_GRANT, aligned));
-    }
-
-    private CompletableFuture<ResolveWriteResponse> resolveGrant(ResolveWriteRequest request) {
-        Bytes prefix = toBytes(request.getKey());
-        var aligned = request.toBuilder().setKey(toProto(AlignedLeaseIds.align(prefix))).build();
-        return unlessGranted(
-                prefix,
-                request.getRequestId(),
-                Function.identity(),
-                sender -> sender.start(KvMethod.RESOLVE_WRITE, aligned));
-    }
-
-    /** Sends a request to the region of the aligned prefix, unless a neighbor has the grant. */
-    private <R> CompletableFuture<R> unlessGranted(
-            Bytes prefix,
-            RequestId id,
-            Function<ResolveWriteResponse, R> granted,
-            Function<ForwardedRequest, CompletableFuture<R>> send) {
-        return screen().neighborsOf(prefix)
-                .thenCompose(keys ->
-                        findGrant(keys, id)
-                                .thenCompose(earlier ->
-                                        earlier.isPresent()
-                                                ? CompletableFuture.completedFuture(
-                                                        granted.apply(earlier.get()))
-                                                : send.apply(
-                                                        keys.contains(prefix)
-                                                                ? forwarded
-                                                                : restrictedToRegionOf(prefix))))
-                .exceptionallyCompose(failure ->
-                        Futures.unwrap(failure) instanceof CrossRegionException
-                                ? unlessGranted(prefix, id, granted, send)
-                                : CompletableFuture.failedFuture(failure));
-    }
-
-    /** Fences a request ID in the regions of some keys, unless it has granted a lease there. */
-    private CompletableFuture<Optional<ResolveWriteResponse>> findGrant(
-            List<Bytes> keys, RequestId id) {
-        var request = ResolveWriteRequest.newBuilder().setRequestId(id).setLease(true);
-        var outcomes =
-                keys.stream()
-                        .map(key ->
-                                forwarded.start(
-                                        KvMethod.RESOLVE_WRITE,
-                                        request.setKey(toProto(key)).build()))
-                        .toList();
-        return Futures.forEach(outcomes, outcome -> outcome)
-                .thenApply(_ ->
-                        outcomes.stream()
-                                .map(CompletableFuture::join)
-                                .filter(ResolveWriteResponse::hasLeaseGrant)
-                                .findAny());
-    }
-
-    /** The cached route may predate a split between a prefix and its aligned one. */
-    private ForwardedRequest restrictedToRegionOf(Bytes prefix) {
-
-        var kv =
-                new ContextSender(
-                        forwarded.kv(),
-                        region -> {
-                            CrossRegionException.check(region, List.of(prefix));
-                            return region;
+        Bytes aligned = AlignedLeaseIds.align(prefix);
+        var grant = request.toBuilder().setIdPrefix(toProto(aligned)).build();
+        if (request.getRequestId().equals(RequestId.getDefaultInstance())) {
+            return forwarded.start(KvMethod.LEASE_GRANT, grant);
+        }
+        Predicate<KeyRange> isOther = region -> !region.contains(aligned);
+        var granted =
+                screen().keysOfRegions(prefix, isOther)
+                        .thenCompose(others -> {
+                            // The region of the prefix must either be fenced or receive the grant.
+                            ForwardedRequest last =
+                                    others.contains(prefix)
+                                            ? forwarded
+                                            : onlyTo(region -> region.contains(prefix));
+                            return resolveIn(onlyTo(isOther), others, request.getRequestId())
+                                    .thenCompose(earlier ->
+                                            earlier.hasLeaseGrant()
+                                                    ? CompletableFuture.completedFuture(
+                                                            earlier.getLeaseGrant())
+                                                    : last.start(KvMethod.LEASE_GRANT, grant));
                         });
+        return granted.exceptionallyCompose(failure ->
+                Futures.unwrap(failure) instanceof CrossRegionException
+                        ? grant(request)
+                        : CompletableFuture.failedFuture(failure));
+    }
+
+    /**
+     * Fails a request with {@link CrossRegionException} if a split or a merge has outdated its
+     * plan.
+     */
+    private ForwardedRequest onlyTo(Predicate<KeyRange> isExpected) {
+        UnaryOperator<RegionRef> check =
+                region -> {
+                    if (!isExpected.test(region.range())) {
+                        throw new CrossRegionException(region);
+                    }
+                    return region;
+                };
         return new ForwardedRequest(
-                kv, forwarded.deadline(), forwarded.allowance(), forwarded.timer());
+                new ContextSender(forwarded.kv(), check),
+                forwarded.deadline(),
+                forwarded.allowance(),
+                forwarded.timer());
     }
 
     private CompletableFuture<LeaseRevokeResponse> revoke(LeaseRevokeRequest request) {
         Bytes id = toBytes(request.getLeaseId());
-        var ended = LeaseRevokeResponse.newBuilder().setLeaseEnded(ENDED).build();
         return screen().rejects(id)
-                .thenCompose(rejected -> {
-                    if (!rejected) {
-                        return forwarded.start(KvMethod.LEASE_REVOKE, request);
-                    }
-                    return KvMethod.isInGap(request.getContext())
-                            ? CompletableFuture.completedFuture(ended)
-                            : Futures.thenReturn(
-                                    new LeaseRequests(forwarded.kv(), forwarded.deadline())
-                                            .release(id, KeyRange.ALL),
-                                    ended);
+                .thenCompose(rejected ->
+                        rejected
+                                ? revokeEnded(id, request)
+                                : forwarded.start(KvMethod.LEASE_REVOKE, request));
+    }
+
+    /** An earlier attempt of the request may have ended the lease. */
+    private CompletableFuture<LeaseRevokeResponse> revokeEnded(
+            Bytes id, LeaseRevokeRequest request) {
+        CompletableFuture<Boolean> wasApplied =
+                request.getRequestId().equals(RequestId.getDefaultInstance())
+                        ? CompletableFuture.completedFuture(false)
+                        : resolve(id, request.getRequestId())
+                                .thenApply(ResolveWriteResponse::hasWritten);
+        return wasApplied.thenCompose(applied -> {
+            var response =
+                    applied
+                            ? LeaseRevokeResponse.getDefaultInstance()
+                            : LeaseRevokeResponse.newBuilder()
+                                    .setLeaseEnded(LeaseEnded.getDefaultInstance())
+                                    .build();
+            var leases = new LeaseRequests(forwarded.kv(), forwarded.deadline());
+            return KvMethod.isInGap(request.getContext())
+                    ? CompletableFuture.completedFuture(response)
+                    : Futures.thenReturn(leases.release(id, KeyRange.ALL), response);
+        });
+    }
+
+    /**
+     * Resolves the write of a prefix or a lease ID, in every region that its first byte can select.
+     */
+    private CompletableFuture<ResolveWriteResponse> resolve(Bytes key, RequestId id) {
+        return screen().keysOfRegions(key, _ -> true)
+                .thenCompose(keys -> {
+                    // The cached routes may lack a split between the two.
+                    var withAligned =
+                            Stream.concat(keys.stream(), Stream.of(AlignedLeaseIds.align(key)));
+                    return resolveIn(forwarded, withAligned.toList(), id);
                 });
     }
 
-    /** A revocation needs no fence once its lease has ended. */
-    private CompletableFuture<ResolveWriteResponse> resolveRevocation(ResolveWriteRequest request) {
-        var ended = ResolveWriteResponse.newBuilder().setLeaseEnded(ENDED).build();
-        return screen().rejects(toBytes(request.getKey()))
-                .thenCompose(rejected ->
-                        rejected
-                                ? CompletableFuture.completedFuture(ended)
-                                : forwarded.start(KvMethod.RESOLVE_WRITE, request));
+    /** Returns the outcome that the region of one of the keys has, and fences the others. */
+    private static CompletableFuture<ResolveWriteResponse> resolveIn(
+            ForwardedRequest sender, List<Bytes> keys, RequestId id) {
+        var request = ResolveWriteRequest.newBuilder().setRequestId(id).setLease(true);
+        var outcomes =
+                keys.stream()
+                        .map(key ->
+                                sender.start(
+                                        KvMethod.RESOLVE_WRITE,
+                                        request.setKey(toProto(key)).build()))
+                        .toList();
+        var fenced =
+                ResolveWriteResponse.newBuilder()
+                        .setNotApplied(NotApplied.getDefaultInstance())
+                        .build();
+        return Futures.forEach(outcomes, outcome -> outcome)
+                .thenApply(_ ->
+                        outcomes.stream()
+                                .map(CompletableFuture::join)
+                                .filter(outcome -> !outcome.hasNotApplied())
+                                .findAny()
+                                .orElse(fenced));
     }
 
     private LeaseScreen screen() {
