@@ -27,6 +27,7 @@ import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.LockHandle;
 import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RequestId;
@@ -47,6 +48,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -357,6 +359,38 @@ class BoundaryProbingTest {
             assertThatThrownBy(() -> db.leases().revoke(id))
                     .isInstanceOf(LeaseEndedException.class);
         }
+    }
+
+    @Test
+    void snapshotHasALeaseWithAnyPrefixThatHasSinceEnded() {
+        root.auth().createRole("all");
+        root.auth().grant("all", Permission.READ, Bytes.EMPTY);
+        root.auth().grantRole("user", "all");
+        ByteString id = grant(kv, ABOVE, newSession());
+        root.auth().deleteRole("all");
+
+        try (var snapshot = root.snapshot()) {
+            revoke(id, newSession());
+            var get = LeaseGetRequest.newBuilder().addLeaseIds(id);
+            get.getContextBuilder().setSnapshotTimestamp(snapshot.timestamp());
+
+            assertThat(kv.leaseGet(get.build()).getLeases(0).getTtlMs()).isEqualTo(HOUR_MS);
+        }
+    }
+
+    @Test
+    void leaseOfAnotherUserAmongTheDecoysIsNotDenied() {
+        ByteString start = copyFromUtf8("1\0\0\0\0\0\0\0");
+        root.cluster().splitRegion(utf8("1"));
+        root.cluster().splitRegion(utf8("1m"));
+        long counter = grant(rootKv, start, newSession()).asReadOnlyByteBuffer().getLong(8);
+        var get = LeaseGetRequest.newBuilder();
+        LongStream.range(0, counter)
+                .forEach(i -> get.addLeaseIds(copyFromUtf8("1z%014d".formatted(i))));
+
+        kv.leaseGet(get.build()); // refreshes the routes
+        assertThat(kv.leaseGet(get.build()).getLeasesList())
+                .containsOnly(LeaseStatus.getDefaultInstance());
     }
 
     /** Returns the response, and the requests that each store has executed for it. */

@@ -22,6 +22,8 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.server.StoreServer;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
@@ -107,6 +109,33 @@ class HiddenRegionOutageTest {
         cluster.addStore("right", new SimpleMeterRegistry());
         await().ignoreExceptions().until(() -> unknown.resolve() instanceof WriteOutcome.Written);
         assertThat(root.raw().batchGet(List.of(LEFT, RIGHT))).hasSize(2);
+    }
+
+    @Test
+    void grantIsResolvedWhileAnotherRegionOfItsFirstByteIsDown() {
+        var kv = FlareKvGrpc.newBlockingStub(cluster.channel(right.address(), "root"));
+        var id =
+                RequestId.newBuilder()
+                        .setClientId(1)
+                        .setSessionStartMs(System.currentTimeMillis())
+                        .setSequence(1)
+                        .setLowestInFlight(1);
+        var grant =
+                LeaseGrantRequest.newBuilder()
+                        .setRequestId(id)
+                        .setIdPrefix(copyFromUtf8("azzzzzzz"))
+                        .setTtlMs(TTL.toMillis())
+                        .build();
+        ByteString lease = kv.leaseGrant(grant).getLeaseId();
+
+        left.close();
+
+        var resolve =
+                ResolveWriteRequest.newBuilder()
+                        .setRequestId(id)
+                        .setKey(grant.getIdPrefix())
+                        .setLease(true);
+        assertThat(kv.resolveWrite(resolve.build()).getLeaseGrant().getLeaseId()).isEqualTo(lease);
     }
 
     private static LeaseId grant(FlareKvGrpc.FlareKvBlockingStub kv, String prefix) {

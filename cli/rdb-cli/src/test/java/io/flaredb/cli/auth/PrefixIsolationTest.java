@@ -259,6 +259,29 @@ class PrefixIsolationTest {
     }
 
     @Test
+    void emptySnapshotRangeIsReportedWithItsOwnBounds() {
+        assertThatThrownBy(() -> app.snapshot(new KeyRange(utf8("z"), utf8("b"))))
+                .hasMessageContaining("from \"z\" to \"b\" is empty");
+    }
+
+    @Test
+    void forwardedDenialNamesOneStore() {
+        var grant =
+                LeaseGrantRequest.newBuilder()
+                        .setIdPrefix(copyFromUtf8("zzzzzzzz"))
+                        .setTtlMs(60_000)
+                        .build();
+        ByteString id =
+                FlareKvGrpc.newBlockingStub(cluster.channel(storeAddress, "root"))
+                        .leaseGrant(grant)
+                        .getLeaseId();
+
+        assertThatThrownBy(() -> app.leases().revoke(new LeaseId(Bytes.wrap(id.toByteArray()))))
+                .message()
+                .containsOnlyOnce("denied access");
+    }
+
+    @Test
     void leaseIdsOnBothSidesOfAHiddenBoundaryGetTheSameResponse() {
         var get =
                 LeaseGetRequest.newBuilder()

@@ -288,7 +288,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                     when e.reason() == AccessDeniedException.Reason.TLS_HANDSHAKE ->
                     noEffect(Code.UNAVAILABLE, e.getMessage(), e);
             case AccessDeniedException e ->
-                    new RequestFailure(Code.PERMISSION_DENIED, e.getMessage(), e);
+                    new RequestFailure(Code.PERMISSION_DENIED, ClusterClient.reasonOf(e), e);
             case RequestRejectedException e ->
                     noEffect(Code.FAILED_PRECONDITION, e.getMessage(), e);
             // An attempt may have fenced the write.

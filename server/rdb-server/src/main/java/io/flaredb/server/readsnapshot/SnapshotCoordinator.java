@@ -251,7 +251,9 @@ public final class SnapshotCoordinator implements AutoCloseable {
         return region;
     }
 
-    private static KeyRange rangeOf(ByteString start, ByteString end) {
+    /** Validates the range of a request. */
+    @CanIgnoreReturnValue
+    public static KeyRange rangeOf(ByteString start, ByteString end) {
         KeyRange range = KvRequestValidator.range(start, end);
         if (range.isEmpty() || range.startInclusive().compareTo(KeyRangeSet.endOf(range)) >= 0) {
             throw new IllegalArgumentException(

@@ -17,23 +17,27 @@ record SnapshotOperations(
     void addTo(KvOperations table) {
         table.register(
                 KvMethod.SNAPSHOT_OPEN,
-                (request, caller) ->
-                        new KvOperation.Delegated<>(() ->
-                                coordinator.open(
-                                        request,
-                                        caller.userName(),
-                                        isAdmin(KvMethod.SNAPSHOT_OPEN, caller))));
+                (request, caller) -> {
+                    SnapshotCoordinator.rangeOf(request.getStartKey(), request.getEndKey());
+                    return new KvOperation.Delegated<>(() ->
+                            coordinator.open(
+                                    request,
+                                    caller.userName(),
+                                    isAdmin(KvMethod.SNAPSHOT_OPEN, caller)));
+                });
         for (var method : List.of(KvMethod.SNAPSHOT_RENEW, KvMethod.SNAPSHOT_RELEASE)) {
             boolean release = method == KvMethod.SNAPSHOT_RELEASE;
             table.register(
                     method,
-                    (request, caller) ->
-                            new KvOperation.Delegated<>(() ->
-                                    coordinator.update(
-                                            request,
-                                            caller.userName(),
-                                            isAdmin(method, caller),
-                                            release)));
+                    (request, caller) -> {
+                        SnapshotCoordinator.rangeOf(request.getStartKey(), request.getEndKey());
+                        return new KvOperation.Delegated<>(() ->
+                                coordinator.update(
+                                        request,
+                                        caller.userName(),
+                                        isAdmin(method, caller),
+                                        release));
+                    });
         }
         table.register(
                 KvMethod.SNAPSHOT_STEP,

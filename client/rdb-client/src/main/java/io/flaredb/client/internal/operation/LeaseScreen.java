@@ -1,28 +1,31 @@
 package io.flaredb.client.internal.operation;
 
 import static java.util.stream.Collectors.groupingBy;
-import static java.util.stream.Collectors.partitioningBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -47,6 +50,10 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
             return regions.size() > 1;
         }
 
+        long reads() {
+            return (long) ids.size() * regions.size();
+        }
+
         /** Returns the IDs, and the decoys that give each region as many as there are IDs. */
         Stream<Bytes> withDecoys() {
             return regions.stream().flatMap(region -> fill(region, ids));
@@ -63,63 +70,65 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
 
     /** Reports the state of each of some distinct leases. */
     public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
-        return screen(ids, harmless -> requests().get(harmless, each), each);
+        return screen(
+                ids,
+                passed -> requests().get(passed, each),
+                absent -> each.accept(absent, LeaseStatus.getDefaultInstance()));
     }
 
     /** Like {@link LeaseRequests#keepAlive(List, BiConsumer)}. */
     public CompletableFuture<Void> keepAlive(List<Bytes> ids, BiConsumer<Bytes, Long> each) {
-        Queue<CompletableFuture<Void>> renewals = new ConcurrentLinkedQueue<>();
-        var screened =
-                screen(
-                        ids,
-                        harmless -> requests().keepAlive(harmless, each),
-                        (suspect, status) -> {
-                            if (isLive(status)) {
-                                renewals.add(requests().keepAlive(List.of(suspect), each));
-                            } else {
-                                each.accept(suspect, 0L);
-                            }
-                        });
-        return Futures.after(
-                Futures.settled(screened),
-                () -> CompletableFuture.allOf(screened, Futures.forEach(renewals, sent -> sent)));
+        return screen(
+                ids,
+                passed -> requests().keepAlive(passed, each),
+                absent -> each.accept(absent, 0L));
     }
 
     /** Returns whether an ID is suspect and has no lease. It must not be sent to its region. */
     public CompletableFuture<Boolean> rejects(Bytes id) {
-        CompletableFuture<Boolean> rejected = new CompletableFuture<>();
+        AtomicBoolean isAbsent = new AtomicBoolean();
         return screen(
                         List.of(id),
                         _ -> CompletableFuture.completedFuture(null),
-                        (_, status) -> rejected.complete(!isLive(status)))
-                .thenApply(_ -> rejected.getNow(false));
+                        _ -> isAbsent.set(true))
+                .thenApply(_ -> isAbsent.get());
     }
 
     /**
-     * Sends the request for the harmless ones of some distinct IDs, and reads the suspects. The
-     * aligned IDs do not wait for the routes of the others.
+     * Sends the request for some distinct IDs, each as soon as it has passed the screen.
+     *
+     * @param onAbsent receives the suspects that have no lease
      */
     private CompletableFuture<Void> screen(
             List<Bytes> ids,
             Function<List<Bytes>, CompletableFuture<Void>> send,
-            BiConsumer<Bytes, LeaseStatus> eachSuspect) {
-        Map<Boolean, List<Bytes>> byAlignment =
-                ids.stream().collect(partitioningBy(AlignedLeaseIds::isAligned));
-        return CompletableFuture.allOf(
-                send.apply(Objects.requireNonNull(byAlignment.get(true))),
-                locate(Objects.requireNonNull(byAlignment.get(false)))
+            Consumer<Bytes> onAbsent) {
+        var aligned = send.apply(ids.stream().filter(AlignedLeaseIds::isAligned).toList());
+        var others =
+                locate(ids.stream().filter(id -> !AlignedLeaseIds.isAligned(id)).toList())
                         .thenCompose(groups -> {
-                            List<Bytes> harmless =
-                                    groups.stream()
-                                            .filter(group -> !group.areSuspect())
-                                            .flatMap(group -> group.ids().stream())
-                                            .toList();
                             var suspects =
-                                    readSuspects(
-                                            groups.stream().filter(Neighbors::areSuspect).toList(),
-                                            eachSuspect);
-                            return CompletableFuture.allOf(send.apply(harmless), suspects);
-                        }));
+                                    findLive(
+                                            groups.stream().filter(Neighbors::areSuspect).toList());
+                            List<CompletableFuture<Void>> sent = new ArrayList<>();
+                            sent.add(
+                                    send.apply(
+                                            groups.stream()
+                                                    .filter(group -> !group.areSuspect())
+                                                    .flatMap(group -> group.ids().stream())
+                                                    .toList()));
+                            suspects.forEach((id, found) ->
+                                    sent.add(
+                                            found.thenCompose(isLive -> {
+                                                if (isLive) {
+                                                    return send.apply(List.of(id));
+                                                }
+                                                onAbsent.accept(id);
+                                                return CompletableFuture.completedFuture(null);
+                                            })));
+                            return Futures.forEach(sent, each -> each);
+                        });
+        return CompletableFuture.allOf(aligned, others);
     }
 
     private CompletableFuture<List<Neighbors>> locate(List<Bytes> ids) {
@@ -135,37 +144,33 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
                 .thenApply(_ -> List.copyOf(located));
     }
 
-    /** Reports a live lease at once, and an absent one after all regions have responded. */
-    private CompletableFuture<Void> readSuspects(
-            List<Neighbors> suspects, BiConsumer<Bytes, LeaseStatus> each) {
-        if (suspects.stream()
-                        .mapToLong(group -> (long) group.ids().size() * group.regions().size())
-                        .sum()
-                > MAX_READS) {
+    /** Finds a live lease at once, and an absent one after all regions have responded. */
+    private Map<Bytes, CompletableFuture<Boolean>> findLive(List<Neighbors> suspects) {
+        if (suspects.stream().mapToLong(Neighbors::reads).sum() > MAX_READS) {
             throw new InvalidRequestException(
                     "too many lease IDs of the request start with the same byte; send fewer at a time");
         }
-        Set<Bytes> absent = ConcurrentHashMap.newKeySet();
-        suspects.forEach(group -> absent.addAll(group.ids()));
-        AtomicInteger unreported = new AtomicInteger(absent.size());
-        CompletableFuture<Void> done = new CompletableFuture<>();
-        BiConsumer<Bytes, LeaseStatus> reportIfLive =
+        Map<Bytes, CompletableFuture<Boolean>> isLive = new HashMap<>();
+        suspects.forEach(
+                group -> group.ids().forEach(id -> isLive.put(id, new CompletableFuture<>())));
+        BiConsumer<Bytes, LeaseStatus> onStatus =
                 (id, status) -> {
-                    if (isLive(status) && absent.remove(id)) {
-                        each.accept(id, status);
-                        if (unreported.decrementAndGet() == 0) {
-                            done.complete(null);
-                        }
+                    CompletableFuture<Boolean> suspect = isLive.get(id);
+                    if (suspect != null && status.getTtlMs() != 0) {
+                        suspect.complete(true);
                     }
                 };
-        requests()
-                .get(
-                        suspects.stream().flatMap(Neighbors::withDecoys).sorted().toList(),
-                        reportIfLive)
-                .thenRun(() ->
-                        absent.forEach(id -> each.accept(id, LeaseStatus.getDefaultInstance())))
-                .whenComplete((result, error) -> Futures.complete(done, result, error));
-        return done;
+        new LeaseRequests(new ContextSender(kv, LeaseScreen::withoutUser), deadline)
+                .get(suspects.stream().flatMap(Neighbors::withDecoys).sorted().toList(), onStatus)
+                .whenComplete((_, error) ->
+                        isLive.values().forEach(each -> Futures.complete(each, false, error)));
+        return isLive;
+    }
+
+    /** The store reads as itself, because a decoy can be the lease of another user. */
+    private static RegionRef withoutUser(RegionRef region) {
+        var context = region.context().toBuilder().clearOnBehalfOf().clearOnBehalfOfTokenId();
+        return new RegionRef.Plain(region.regionId(), region.range(), context.build());
     }
 
     /**
@@ -196,10 +201,6 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
         byte[] id = Arrays.copyOf(key.unsafeArray(), ExpiryLimits.LEASE_ID_BYTES);
         Bytes next = KeyRange.startingWith(Bytes.wrap(id)).endExclusive();
         return Bytes.wrap(Arrays.copyOf(next.unsafeArray(), ExpiryLimits.LEASE_ID_BYTES));
-    }
-
-    private static boolean isLive(LeaseStatus status) {
-        return status.getTtlMs() != 0;
     }
 
     private LeaseRequests requests() {

@@ -102,7 +102,7 @@ final class WriteResolver<Q>
                         .setRequestId(WriteFingerprint.addTo(ticket.id(), method, (Message) sent))
                         .setLease(method == KvMethod.LEASE_GRANT || method == KvMethod.LEASE_REVOKE)
                         .setCommit(method == KvMethod.COMMIT)
-                        .setAtomic(write.isAtomic());
+                        .setAtomic(true); // any other write has been sent again instead
         // A deleted range may start at an invalid key, such as the empty one.
         Bytes key = write.routingKey();
         if (request.getCommit() || SizeLimits.keyProblem(key.size()) == null) {

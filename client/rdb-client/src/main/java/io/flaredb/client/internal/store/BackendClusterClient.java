@@ -96,18 +96,7 @@ public final class BackendClusterClient implements ClusterClient {
             PageLimit limit,
             Deadline deadline) {
         return detached(() -> {
-            KvSender sender = senderFor(method, request, user);
-            long snapshot = method.context(request).getSnapshotTimestamp();
-            if (snapshot != 0) {
-                sender = new PinnedSender(sender, snapshot);
-            }
-            if (!user.getOnBehalfOf().isEmpty()) {
-                sender = new ContextSender(() -> user, sender);
-            }
-            if (method.context(request).hasPriority()) {
-                var priority = method.context(request).getPriority();
-                sender = ContextSender.withPriority(sender, () -> priority);
-            }
+            KvSender sender = senderWithContext(method, request, user);
             if (!needsValidation(method, method.context(request))) {
                 return new ForwardedRequest(sender, deadline, limit, timer).start(method, request);
             }
@@ -129,10 +118,25 @@ public final class BackendClusterClient implements ClusterClient {
             PageLimit limit,
             Deadline deadline) {
         return detached(() -> {
-            KvSender sender = new ContextSender(() -> user, senderFor(method, request, user));
+            KvSender sender = senderWithContext(method, request, user);
             return new ScreenedRequest(new ForwardedRequest(sender, deadline, limit, timer))
                     .start(method, request);
         });
+    }
+
+    /** Returns a sender that repeats the user, the snapshot and the priority of a request. */
+    private <Q> KvSender senderWithContext(KvMethod<Q, ?> method, Q request, RegionContext user) {
+        RegionContext context = method.context(request);
+        KvSender sender = senderFor(method, request, user);
+        if (context.getSnapshotTimestamp() != 0) {
+            sender = new PinnedSender(sender, context.getSnapshotTimestamp());
+        }
+        if (!user.getOnBehalfOf().isEmpty()) {
+            sender = new ContextSender(() -> user, sender);
+        }
+        return context.hasPriority()
+                ? ContextSender.withPriority(sender, context::getPriority)
+                : sender;
     }
 
     /** A read with a priority belongs to a transaction, whose commit validates it. */

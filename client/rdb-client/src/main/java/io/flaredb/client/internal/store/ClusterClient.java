@@ -3,12 +3,14 @@ package io.flaredb.client.internal.store;
 import com.google.common.base.Joiner;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.internal.pd.PdChannel;
 import io.flaredb.client.internal.pd.StorePdConnection;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.internal.watcher.WatchConsumer;
@@ -28,6 +30,7 @@ import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.Collection;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
@@ -75,6 +78,13 @@ public interface ClusterClient extends AutoCloseable {
     static PdChannel connectToPd(
             List<HostAndPort> endpoints, ChannelCredentials credentials, String userAgent) {
         return StorePdConnection.open(endpoints, credentials, userAgent);
+    }
+
+    /** Returns the reason of a denial, without the store that has reported it. */
+    static String reasonOf(AccessDeniedException denial) {
+        return denial.getCause() instanceof CallFailedException failed
+                ? Objects.requireNonNullElse(failed.status().getDescription(), denial.getMessage())
+                : denial.getMessage();
     }
 
     /** Restricts this client to the store's cluster. Call it before the first request. */

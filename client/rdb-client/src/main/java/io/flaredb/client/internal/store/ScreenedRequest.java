@@ -29,6 +29,7 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -161,28 +162,29 @@ record ScreenedRequest(ForwardedRequest forwarded) {
                 });
     }
 
-    /** Returns the outcome that the region of one of the keys has, and fences the others. */
+    /**
+     * Fences a request ID in the regions of some keys. If one of them has an outcome, it is the
+     * result even if the others fail.
+     */
     private static CompletableFuture<ResolveWriteResponse> resolveIn(
             ForwardedRequest sender, List<Bytes> keys, RequestId id) {
+        CompletableFuture<ResolveWriteResponse> result = new CompletableFuture<>();
         var request = ResolveWriteRequest.newBuilder().setRequestId(id).setLease(true);
-        var outcomes =
-                keys.stream()
-                        .map(key ->
-                                sender.start(
-                                        KvMethod.RESOLVE_WRITE,
-                                        request.setKey(toProto(key)).build()))
-                        .toList();
         var fenced =
                 ResolveWriteResponse.newBuilder()
                         .setNotApplied(NotApplied.getDefaultInstance())
                         .build();
-        return Futures.forEach(outcomes, outcome -> outcome)
-                .thenApply(_ ->
-                        outcomes.stream()
-                                .map(CompletableFuture::join)
-                                .filter(outcome -> !outcome.hasNotApplied())
-                                .findAny()
-                                .orElse(fenced));
+        Function<Bytes, CompletableFuture<?>> resolve =
+                key ->
+                        sender.start(KvMethod.RESOLVE_WRITE, request.setKey(toProto(key)).build())
+                                .thenAccept(outcome -> {
+                                    if (!outcome.hasNotApplied()) {
+                                        result.complete(outcome);
+                                    }
+                                });
+        Futures.forEach(keys, resolve)
+                .whenComplete((_, error) -> Futures.complete(result, fenced, error));
+        return result;
     }
 
     private LeaseScreen screen() {
