@@ -71,8 +71,8 @@ class BoundaryProbingTest {
     private static final ByteString FIRST_ID = ByteString.copyFrom(new byte[16]);
     private static final long HOUR_MS = Duration.ofHours(1).toMillis();
 
-    private final Map<String, MeterRegistry> meters =
-            Map.of("left", new SimpleMeterRegistry(), "right", new SimpleMeterRegistry());
+    private final MeterRegistry leftMeters = new SimpleMeterRegistry();
+    private final MeterRegistry rightMeters = new SimpleMeterRegistry();
     private SecuredStores cluster;
     private StoreServer left;
     private FlareDb root;
@@ -84,7 +84,7 @@ class BoundaryProbingTest {
     @BeforeAll
     void start(@TempDir Path directory) {
         cluster = new SecuredStores(directory);
-        left = cluster.addStore("left", meters.get("left"));
+        left = cluster.addStore("left", leftMeters);
         root = cluster.connect("root");
         root.auth().createRole("user");
         root.auth().grant("user", Permission.ADMIN, utf8("a/"));
@@ -92,7 +92,7 @@ class BoundaryProbingTest {
         Cluster admin = root.cluster();
         admin.schedulers().forEach(each -> admin.pauseScheduler(each.name()));
         long region = admin.splitRegion(utf8(BOUNDARY));
-        long right = cluster.addStore("right", meters.get("right")).node().identity().storeId();
+        long right = cluster.addStore("right", rightMeters).node().identity().storeId();
         admin.addPeer(region, right);
         admin.transferLeader(region, right);
         admin.removePeer(region, left.node().identity().storeId());
@@ -405,12 +405,15 @@ class BoundaryProbingTest {
 
     private Map<String, Long> executed() {
         Map<String, Long> counts = new TreeMap<>();
-        meters.forEach((store, registry) -> {
-            for (Timer timer : registry.find("flaredb.request.duration").timers()) {
-                counts.merge(
-                        store + " " + timer.getId().getTag("operation"), timer.count(), Long::sum);
-            }
-        });
+        Map.of("left", leftMeters, "right", rightMeters)
+                .forEach((store, registry) -> {
+                    for (Timer timer : registry.find("flaredb.request.duration").timers()) {
+                        counts.merge(
+                                store + " " + timer.getId().getTag("operation"),
+                                timer.count(),
+                                Long::sum);
+                    }
+                });
         return counts;
     }
 

@@ -113,7 +113,9 @@ final class RangeEstimatorTest extends EngineFixture {
             }
         });
 
-        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, READ_ALL).size())
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, READ_ALL))
+                .isBetween(Bytes.utf8("other/f"), Bytes.utf8("other/l"))
+                .extracting(Bytes::size)
                 .isEqualTo("other/h".length());
     }
 }
