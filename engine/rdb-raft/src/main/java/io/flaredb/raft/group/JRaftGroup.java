@@ -204,6 +204,11 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     }
 
     @Override
+    public List<RaftPeer> laggingVoters() {
+        return asLeader(NodeInternals::laggingVoters);
+    }
+
+    @Override
     public boolean lacksQuorumWithDiskSpace() {
         Set<Long> low = replica.connections().storesLowOnDiskSpace();
         if (low.isEmpty()) {

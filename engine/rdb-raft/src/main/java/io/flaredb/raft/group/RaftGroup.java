@@ -96,6 +96,15 @@ public interface RaftGroup<R> extends AutoCloseable {
     List<RaftPeer> unresponsiveVoters();
 
     /**
+     * Returns the followers among the {@link #voters} that have not acknowledged every committed
+     * entry. Only these can need a snapshot before the next entry commits.
+     *
+     * @throws NotLeaderException if this replica is not the leader
+     * @throws ClosedException if this replica is not running
+     */
+    List<RaftPeer> laggingVoters();
+
+    /**
      * Returns whether too few followers have disk space to commit more data together with this
      * leader. Cheap enough for every write.
      */

@@ -3,12 +3,17 @@ package io.flaredb.raft.jraft;
 import io.flaredb.shaded.jraft.FSMCaller;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.ReadOnlyService;
+import io.flaredb.shaded.jraft.ReplicatorGroup;
 import io.flaredb.shaded.jraft.core.BallotBox;
 import io.flaredb.shaded.jraft.core.NodeImpl;
+import io.flaredb.shaded.jraft.core.Replicator;
+import io.flaredb.shaded.jraft.entity.PeerId;
 import io.flaredb.shaded.jraft.rpc.impl.AbstractClientService;
+import io.flaredb.shaded.jraft.util.ThreadId;
 import io.flaredb.shaded.jraft.util.Utils;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
+import java.util.List;
 import java.util.concurrent.ThreadPoolExecutor;
 
 /**
@@ -24,6 +29,8 @@ public final class NodeInternals {
             field(NodeImpl.class, "lastLeaderTimestamp", long.class);
     private static final VarHandle READ_SERVICE =
             field(NodeImpl.class, "readOnlyService", ReadOnlyService.class);
+    private static final VarHandle REPLICATORS =
+            field(NodeImpl.class, "replicatorGroup", ReplicatorGroup.class);
     private static final VarHandle RESPONSE_POOL =
             field(AbstractClientService.class, "rpcExecutor", ThreadPoolExecutor.class);
 
@@ -47,6 +54,23 @@ public final class NodeInternals {
     /** Returns the commit index. Never blocks. */
     public static long commitIndex(Node node) {
         return (long) COMMIT_INDEX.getVolatile((BallotBox) BALLOT_BOX.get((NodeImpl) node));
+    }
+
+    /**
+     * Returns the followers that have not acknowledged every committed entry.
+     *
+     * @throws IllegalStateException if the node is not the leader
+     */
+    public static List<PeerId> laggingVoters(Node node) {
+        long committed = commitIndex(node);
+        ReplicatorGroup replicators = (ReplicatorGroup) REPLICATORS.get((NodeImpl) node);
+        return node.listPeers().stream()
+                .filter(peer -> !peer.equals(node.getNodeId().getPeerId()))
+                .filter(peer -> {
+                    ThreadId replicator = replicators.getReplicator(peer);
+                    return replicator == null || Replicator.getNextIndex(replicator) <= committed;
+                })
+                .toList();
     }
 
     /** Returns the component that applies the log. Reading its applied index never blocks. */

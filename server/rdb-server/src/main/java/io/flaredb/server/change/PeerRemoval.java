@@ -2,10 +2,13 @@ package io.flaredb.server.change;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.ReplicaDispute;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -51,6 +54,9 @@ final class PeerRemoval extends ConfChange {
     }
 
     private void remove(List<Peer> alive) {
+        if (minAlive != 0) {
+            region.dispute().check(); // The peer may have the only right data.
+        }
         if (alive.contains(peer) && alive.size() <= minAlive) {
             throw new ChangeRejectedException(
                     "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
@@ -65,6 +71,7 @@ final class PeerRemoval extends ConfChange {
             return;
         }
         checkPeersUnchanged();
+        checkQuorumWithoutSnapshots(alive);
         // An unresponsive store would delay the result. It cleans up on its own later.
         Consumer<Region> last = alive.contains(peer) ? this::destroy : this::finish;
         enter(
@@ -96,10 +103,45 @@ final class PeerRemoval extends ConfChange {
                             .formatted(
                                     region.id(),
                                     Long.toUnsignedString(peer.getStoreId()),
-                                    unresponsive.stream()
-                                            .map(Peer::getStoreId)
-                                            .map(Long::toUnsignedString)
-                                            .collect(Collectors.joining(", "))));
+                                    storeIds(unresponsive)));
         }
+    }
+
+    /**
+     * Rejects a removal that needs a lagging peer while the replicas differ. The leader would never
+     * send that peer a snapshot, and the pending change would block the one that ends the dispute.
+     * It does send snapshots while it removes a peer that contradicts it.
+     */
+    private void checkQuorumWithoutSnapshots(List<Peer> alive) {
+        ReplicaDispute dispute = region.dispute();
+        if (!dispute.isOpen() || dispute.differingStoreIds().contains(peer.getStoreId())) {
+            return;
+        }
+        List<Peer> lagging =
+                region.query(RaftGroup::laggingVoters, List.<RaftPeer>of()).stream()
+                        .map(RegionDescriptors::protoPeer)
+                        .filter(alive::contains)
+                        .toList();
+        List<Peer> current = alive.stream().filter(other -> !lagging.contains(other)).toList();
+        long remaining = current.stream().filter(other -> !other.equals(peer)).count();
+        int peers = before.getPeersCount();
+        boolean commits = current.size() > peers / 2 && remaining > (peers - 1) / 2;
+        if (!commits && !lagging.isEmpty()) {
+            throw new ChangeRejectedException(
+                    ("removing the replica of region %s on store %s would lose quorum because the"
+                                    + " replicas differ, and these stores lag: %s. First remove a replica"
+                                    + " whose checksum differs from the right one")
+                            .formatted(
+                                    region.id(),
+                                    Long.toUnsignedString(peer.getStoreId()),
+                                    storeIds(lagging)));
+        }
+    }
+
+    private static String storeIds(List<Peer> peers) {
+        return peers.stream()
+                .map(Peer::getStoreId)
+                .map(Long::toUnsignedString)
+                .collect(Collectors.joining(", "));
     }
 }

@@ -16,6 +16,8 @@ import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
+import io.flaredb.proto.pd.ReplacePeer;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
@@ -634,6 +636,78 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     removePeer("a", wrong.getFirst().id());
 
                     put("a");
+                });
+    }
+
+    @Test
+    void removalThatNeedsARefusedSnapshotIsRejectedAndBlocksNoOther() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    RegionPeer leader = leaderOf("a");
+                    SimulatedStore unchecked = followersOf(leader).getFirst();
+                    SimulatedStore differing = followersOf(leader).getLast();
+                    unchecked.crash(FOREVER);
+                    damage(differing, "a");
+                    awaitDispute("a");
+                    holdChecksums(unchecked);
+                    unchecked.restart();
+                    cluster.world.run(5 * SECOND);
+                    differing.crash(FOREVER);
+                    for (int i = 0; i < 3; i++) {
+                        complete(leader.propose(new RaftCommand.ExpireSessions(0)));
+                        complete(leader.group().snapshot());
+                    }
+                    differing.restart();
+                    assertNothingIsCopied();
+
+                    assertThatThrownBy(() -> removePeer("a", unchecked.id()))
+                            .hasMessageContaining("these stores lag: " + differing.id());
+
+                    removePeer("a", differing.id());
+                    complete(write(leaderOf("a")));
+                });
+    }
+
+    @Test
+    void stoppedReplicaCanBeRemovedWhileTheDifferingOnesAreCurrent() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    SimulatedStore stopped = startDispute();
+
+                    removePeer("a", stopped.id());
+
+                    assertThat(followersOf(leaderOf("a"))).hasSize(1).doesNotContain(stopped);
+                    assertRejects(leaderOf("a"));
+                });
+    }
+
+    /** The PD repeats a removal that it has begun before the dispute. */
+    @Test
+    void schedulerRemovesNoReplicaThatCouldDecideADispute() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    SimulatedStore stopped = startDispute();
+                    RegionPeer leader = leaderOf("a");
+                    ReplacePeer removal =
+                            ReplacePeer.newBuilder()
+                                    .setRemove(
+                                            RegionDescriptors.peerOn(
+                                                    leader.descriptor(), stopped.id()))
+                                    .setReplicas(2)
+                                    .build();
+
+                    CompletableFuture<?> removed =
+                            cluster.storeOf(leader).node().confChanges().replace(leader, removal);
+
+                    assertThatThrownBy(() -> complete(removed)).hasMessageContaining(REJECTION);
+                    assertThat(followersOf(leaderOf("a"))).contains(stopped);
                 });
     }
 

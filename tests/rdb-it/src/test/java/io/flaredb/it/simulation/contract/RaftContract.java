@@ -376,6 +376,21 @@ abstract class RaftContract extends RaftContractSteps {
     }
 
     @Test
+    void followerLagsWhileItLacksACommittedEntry() {
+        startGroup(3);
+        driver.await(() -> group(1).laggingVoters().isEmpty());
+        driver.acceptEntriesThrough(3, log(3).lastIndex());
+
+        write(1, "a");
+
+        driver.await(() -> group(1).laggingVoters().equals(List.of(peer(3))));
+        assertThatThrownBy(group(2)::laggingVoters).isInstanceOf(NotLeaderException.class);
+        driver.acceptEntriesThrough(3, NO_LIMIT);
+        write(1, "b");
+        driver.await(() -> group(1).laggingVoters().isEmpty());
+    }
+
+    @Test
     void newPeerReceivesTheMembersOfTheSnapshotBeforeThoseThatIncludeIt() {
         long term = startGroup(1);
         compactLog();

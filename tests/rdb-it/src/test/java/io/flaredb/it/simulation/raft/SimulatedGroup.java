@@ -491,6 +491,11 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     @Override
+    public List<RaftPeer> laggingVoters() {
+        return voters().stream().filter(lead()::isLagging).toList();
+    }
+
+    @Override
     public List<RaftPeer> followersWithDiskSpace() {
         return voters().stream()
                 .filter(peer -> !peer.equals(self) && lead().isAlive(peer))

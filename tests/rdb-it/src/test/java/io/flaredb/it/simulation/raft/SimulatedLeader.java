@@ -84,6 +84,10 @@ final class SimulatedLeader {
                         <= group.host.electionNanos * 9 / 10;
     }
 
+    boolean isLagging(RaftPeer peer) {
+        return !peer.equals(group.self()) && progressOf(peer).matchIndex < group.commitIndex;
+    }
+
     boolean isSendingSnapshot() {
         return followers.keySet().stream()
                 .anyMatch(peer -> progressOf(peer).needsSnapshot && isAlive(peer));
