@@ -13,10 +13,12 @@ import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
+import io.flaredb.testfaults.TcpProxy;
 import io.flaredb.testlog.PortAllocator;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -54,11 +56,25 @@ final class SecuredStores implements AutoCloseable {
     }
 
     StoreServer addStore(String name, MeterRegistry meters) {
+        return addStore(name, meters, ServerAddress.of(HostAndPort.parse(PortAllocator.address())));
+    }
+
+    /** Adds a store that clients reach through a proxy. */
+    void addStoreBehind(TcpProxy proxy, String name) {
+        HostAndPort listen = HostAndPort.parse(PortAllocator.address());
+        proxy.forwardTo(listen.port());
+        addStore(
+                name,
+                new SimpleMeterRegistry(),
+                new ServerAddress(listen, listen.withPort(proxy.port())));
+    }
+
+    private StoreServer addStore(String name, MeterRegistry meters, ServerAddress address) {
         StoreServer store =
                 open(
                         StoreServer.listen(
                                 directory.resolve(name),
-                                ServerAddress.of(HostAndPort.parse(PortAllocator.address())),
+                                address,
                                 List.of(pd.address()),
                                 StoreOptions.defaults()
                                         .withHeartbeatInterval(Duration.ofMillis(100))
