@@ -90,6 +90,7 @@ public final class ConfChangeCoordinator {
     public CompletableFuture<Region> addPeer(RegionPeer region, long storeId) {
         Supplier<Peer> newPeer =
                 () -> {
+                    region.dispute().check();
                     String denial = guard.findDenial(region.range());
                     if (denial != null) {
                         throw new ChangeRejectedException(denial);
@@ -151,10 +152,14 @@ public final class ConfChangeCoordinator {
             throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
         }
         if (before.getPeersCount() <= configured) {
+            String alternative = region.dispute().isOpen() ? "" : "add another replica first, or ";
             throw new ChangeRejectedException(
-                    ("region %s would have %d of its %d configured replicas; add another replica first,"
-                                    + " or force the removal (--force)")
-                            .formatted(region.id(), before.getPeersCount() - 1, configured));
+                    "region %s would have %d of its %d configured replicas; %sforce the removal (--force)"
+                            .formatted(
+                                    region.id(),
+                                    before.getPeersCount() - 1,
+                                    configured,
+                                    alternative));
         }
     }
 

@@ -54,8 +54,10 @@ final class PeerRemoval extends ConfChange {
     }
 
     private void remove(List<Peer> alive) {
-        if (minAlive != 0) {
-            region.dispute().check(); // The peer may have the only right data.
+        if (minAlive != 0 && region.dispute().isOpen()) {
+            throw new ChangeRejectedException(
+                    "not removing the replica of region %s on store %s because the replicas differ, and it may be the right one"
+                            .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())));
         }
         if (alive.contains(peer) && alive.size() <= minAlive) {
             throw new ChangeRejectedException(
@@ -129,8 +131,9 @@ final class PeerRemoval extends ConfChange {
         if (!commits && !lagging.isEmpty()) {
             throw new ChangeRejectedException(
                     ("removing the replica of region %s on store %s would lose quorum because the"
-                                    + " replicas differ, and these stores lag: %s. First remove a replica"
-                                    + " whose checksum differs from the right one")
+                                    + " replicas differ, and these stores lag: %s. Start any stopped"
+                                    + " store. If the leader's data is right, first remove a replica that differs"
+                                    + " from it. Otherwise see 'Decide when no majority agrees' in the operations guide")
                             .formatted(
                                     region.id(),
                                     Long.toUnsignedString(peer.getStoreId()),

@@ -672,6 +672,20 @@ class SimulatedDisputesTest extends SimulatedScenario {
     }
 
     @Test
+    void additionOfAReplicaNamesTheDispute() {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    long spare = spareStore().id();
+                    startDispute();
+
+                    assertThatThrownBy(() -> complete(addPeer("a", spare)))
+                            .hasMessageContaining(REJECTION);
+                });
+    }
+
+    @Test
     void stoppedReplicaCanBeRemovedWhileTheDifferingOnesAreCurrent() {
         simulate(
                 3,
@@ -706,7 +720,8 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     CompletableFuture<?> removed =
                             cluster.storeOf(leader).node().confChanges().replace(leader, removal);
 
-                    assertThatThrownBy(() -> complete(removed)).hasMessageContaining(REJECTION);
+                    assertThatThrownBy(() -> complete(removed))
+                            .hasMessageContaining("the replicas differ");
                     assertThat(followersOf(leaderOf("a"))).contains(stopped);
                 });
     }
