@@ -112,9 +112,12 @@ public final class LocalCluster implements AutoCloseable {
         HostAndPort placementAddress = placement.address();
         HostAndPort storeAddress = store.address();
         close();
-        whileDown.run();
-        placement = startPlacement(placementAddress);
-        store = startStore(storeAddress);
+        try {
+            whileDown.run();
+        } finally { // later tests may share this cluster
+            placement = startPlacement(placementAddress);
+            store = startStore(storeAddress);
+        }
     }
 
     @Override

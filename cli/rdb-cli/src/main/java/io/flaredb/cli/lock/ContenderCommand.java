@@ -11,6 +11,7 @@ import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Recipes;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -82,6 +83,17 @@ abstract class ContenderCommand extends ClientCommand {
         if (db.cas().get(key).isPresent() && !wait.isZero() && !output.isJson()) {
             output.diagnostic("waiting for \"" + output.encoded(key) + '"');
         }
+    }
+
+    /** An attempt to acquire a lock or to win an election. */
+    interface Attempt<T> {
+        Optional<T> within(Duration timeout) throws InterruptedException;
+    }
+
+    /** Starts without waiting, because connecting can take longer than a short {@code --wait}. */
+    final <T> Optional<T> acquire(Attempt<T> attempt) throws InterruptedException {
+        Optional<T> first = attempt.within(Duration.ZERO);
+        return first.isPresent() || wait.isZero() ? first : attempt.within(wait);
     }
 
     static CompletableFuture<Void> lossOf(HeldLock held) {

@@ -71,7 +71,7 @@ public final class ElectCommand extends ContenderCommand {
         Bytes published = options.decode("VALUE", value);
         String label = "election \"" + output.encoded(name) + '"';
         reportIfWaiting(db, name, output);
-        Optional<Leadership> won = election.tryCampaign(published, wait);
+        Optional<Leadership> won = acquire(timeout -> election.tryCampaign(published, timeout));
         if (won.isEmpty()) {
             throw new CommandException(ExitCode.CONFLICT, label + " has another leader");
         }

@@ -67,7 +67,7 @@ public final class LockCommand extends ContenderCommand {
         DistributedLock lock = db.recipes().lock(name, ttl);
         String label = "lock \"" + output.encoded(name) + '"';
         reportIfWaiting(db, name, output);
-        Optional<HeldLock> acquired = lock.tryAcquire(wait);
+        Optional<HeldLock> acquired = acquire(lock::tryAcquire);
         if (acquired.isEmpty()) {
             throw new CommandException(
                     ExitCode.CONFLICT, label + " is taken; the command was not run");

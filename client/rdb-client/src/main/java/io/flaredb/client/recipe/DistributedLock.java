@@ -34,12 +34,16 @@ public interface DistributedLock {
     HeldLock acquire() throws InterruptedException;
 
     /**
-     * Like {@link #acquire}, but waits for other holders for at most the timeout. A free lock is
-     * acquired even if the timeout is zero or negative. The call completes its first attempt and
-     * leaves the queue before it returns, so a slow cluster can delay it beyond the timeout.
+     * Like {@link #acquire}, but waits for other holders for at most the timeout. Requests in
+     * flight get another 300 ms, or the client's timeout if that is shorter. With a timeout that is
+     * zero or negative, the call makes one attempt, within the client's timeout.
+     *
+     * <p>If the cluster responds later than that, the client leaves the queue or releases the lock
+     * in the background.
      *
      * @return empty if the lock was not free within the timeout
-     * @throws UnavailableException if the cluster is unavailable when the timeout expires
+     * @throws UnavailableException if a request has failed, or if the cluster has not responded to
+     *     the first attempt in time
      */
     Optional<HeldLock> tryAcquire(Duration timeout) throws InterruptedException;
 

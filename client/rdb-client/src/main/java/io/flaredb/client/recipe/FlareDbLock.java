@@ -19,11 +19,11 @@ import java.util.concurrent.locks.Lock;
  */
 public interface FlareDbLock extends Lock {
     /**
-     * Waits for other holders for at most the given time. A request in flight is completed first,
-     * so a slow cluster can delay the result, also that of {@link #tryLock()}.
+     * Waits for other holders for at most the given time, like {@link DistributedLock#tryAcquire}.
+     * {@link #tryLock()} makes one attempt, within the client's timeout.
      *
-     * @throws io.flaredb.client.UnavailableException if the cluster is unavailable when the time
-     *     expires
+     * @throws io.flaredb.client.UnavailableException if a request has failed, or if the cluster has
+     *     not responded to the first attempt in time
      */
     @Override
     boolean tryLock(long time, TimeUnit unit) throws InterruptedException;

@@ -50,9 +50,10 @@ public interface HeldLock extends AutoCloseable {
     void onLost(Runnable callback);
 
     /**
-     * Releases the lock and waits for the response, even if the thread is interrupted. Idempotent,
-     * and also frees the resources of a lost lock. Throws no exception: if the cluster is
-     * unavailable, the client retries in the background, and the lock expires after its TTL.
+     * Releases the lock and waits for the response for at most the client's timeout, even if the
+     * thread is interrupted. Idempotent, and also frees the resources of a lost lock. Throws no
+     * exception: if the cluster is unavailable, the client retries in the background, and the lock
+     * expires after its TTL.
      */
     @Override
     void close();

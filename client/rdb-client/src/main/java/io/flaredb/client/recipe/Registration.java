@@ -25,7 +25,7 @@ public interface Registration extends AutoCloseable {
 
     /**
      * Deletes the key, unless another registration has replaced it. If the cluster is unavailable,
-     * the key expires instead. Idempotent.
+     * the call returns after the client's timeout, and the key expires instead. Idempotent.
      */
     @Override
     void close();

@@ -9,6 +9,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
@@ -22,9 +23,11 @@ import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.recipe.PrefixCache;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
+import io.flaredb.client.typed.Codec;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
@@ -40,15 +43,20 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
+import java.util.Objects;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -152,9 +160,7 @@ class RemoteRecipeTest extends RecipeContract {
             try {
                 awaitTrue(() -> keysOf(name).size() == 5);
                 first.close();
-                Optional<HeldLock> barger = lock(db, name).tryAcquire(Duration.ofMillis(200));
-                barger.ifPresent(HeldLock::close);
-                assertThat(barger).isEmpty();
+                awaitEmpty(() -> lock(db, name).tryAcquire(Duration.ofMillis(200)));
                 assertThat(acquisitions).hasValue(0);
             } finally {
                 stop.set(true);
@@ -291,6 +297,122 @@ class RemoteRecipeTest extends RecipeContract {
         assertThat(held.isHeld()).isTrue();
         held.close();
         result(waiter).close();
+    }
+
+    /** The client's own timeout exceeds that of the test. */
+    @Test
+    void theTimeoutOfAnAttemptEndsItDuringAnOutage() throws Exception {
+        Recipes recipes = patientClient().recipes();
+        Duration timeout = Duration.ofMillis(50);
+        recipes.lock("outage/pooled-lease", LONG_TTL).acquire().close();
+
+        assertUnavailableDuringAnOutage(
+                () -> recipes.lock("outage/pooled-lease", LONG_TTL).tryAcquire(timeout),
+                () -> recipes.lock("outage/new-lease").tryAcquire(timeout),
+                () -> recipes.reentrantLock("outage/reentrant").tryLock(1, TimeUnit.NANOSECONDS),
+                () -> recipes.election("outage/election").tryCampaign("a", timeout));
+
+        awaitTrue(() -> keysOf(utf8("outage/")).isEmpty());
+    }
+
+    @Test
+    void theTimeoutOfAViewEndsEachCallDuringAnOutage() {
+        FlareDb view = patientClient().withTimeout(Duration.ofMillis(50));
+        Recipes recipes = view.recipes();
+
+        assertUnavailableDuringAnOutage(
+                () -> recipes.reentrantLock("view/lock").tryLock(),
+                () -> recipes.election("view/election").tryCampaign("a", Duration.ZERO),
+                () -> recipes.register(utf8("view/key"), utf8("a")),
+                () -> recipes.election("view/election").leader(),
+                () -> recipes.election("view/election").observe(_ -> {}),
+                () -> recipes.cache(utf8("view/")),
+                () -> view.typed("view/", Codec.LONG).increment("counter", 1));
+    }
+
+    @Test
+    void aViewsReleasesEndByItsTimeoutAndContinueAfterTheOutage() throws Exception {
+        Recipes recipes = patientClient().withTimeout(Duration.ofSeconds(2)).recipes();
+        Leadership leadership = recipes.election("release/election", LONG_TTL).campaign("a");
+        HeldLock held = recipes.lock("release/lock", LONG_TTL).acquire();
+        Registration registration =
+                Awaitility.await()
+                        .atMost(Duration.ofMinutes(1))
+                        .ignoreException(UnavailableException.class)
+                        .until(
+                                () -> recipes.register(utf8("release/key"), utf8("a"), LONG_TTL),
+                                Objects::nonNull);
+
+        cluster.restart(() -> {
+            var proclaimed = leadership.proclaimAsync(utf8("b"));
+            var closed =
+                    CompletableFuture.allOf(
+                            leadership.closeAsync(), held.closeAsync(), registration.closeAsync());
+            assertThatThrownBy(() -> result(proclaimed)).hasCauseInstanceOf(FlareDbException.class);
+            awaitTrue(closed::isDone);
+        });
+
+        awaitTrue(() -> keysOf(utf8("release/")).isEmpty());
+    }
+
+    @Test
+    void releasesALockWhoseGrantArrivesAfterTheTimeout() throws Exception {
+        Bytes name = utf8("late-grant");
+        CompletableFuture<Void> written = new CompletableFuture<>();
+        CompletableFuture<Void> timedOut = new CompletableFuture<>();
+        AtomicBoolean hasScanned = new AtomicBoolean();
+        Executor delaysTheWrite =
+                task -> {
+                    if (hasScanned.getAndSet(true)) {
+                        written.complete(null);
+                        var _ = timedOut.thenRun(task);
+                    } else {
+                        task.run();
+                    }
+                };
+        try (Timer timer = new Timer("late-grant");
+                FlareDb slow =
+                        FlareDb.connect(
+                                cluster.placementAddress(),
+                                LocalCluster.CLIENT_OPTIONS.withExecutor(delaysTheWrite))) {
+            RecipeResources recipes =
+                    new RecipeResources(
+                            (AsyncCasClient) slow.cas().async(),
+                            (AsyncLeaseClient) db.leases().async(),
+                            new SilentWatches(),
+                            timer,
+                            ForkJoinPool.commonPool());
+            timer.after(0, written::join); // the time runs out only after the write
+            var attempt =
+                    locksOf(recipes).async().lock(name, LONG_TTL).tryAcquire(Duration.ofNanos(1));
+
+            assertThatThrownBy(() -> result(attempt))
+                    .hasCauseInstanceOf(UnavailableException.class);
+            assertThat(keysOf(name)).containsExactly(name);
+            timedOut.complete(null);
+
+            awaitTrue(() -> keysOf(name).isEmpty());
+            recipes.close();
+        }
+    }
+
+    private FlareDb patientClient() {
+        others.add(
+                FlareDb.connect(
+                        cluster.placementAddress(),
+                        LocalCluster.CLIENT_OPTIONS.withTimeout(Duration.ofHours(1))));
+        return others.getLast();
+    }
+
+    private void assertUnavailableDuringAnOutage(Callable<?>... calls) {
+        cluster.restart(() -> {
+            for (Callable<?> call : calls) {
+                FutureTask<?> task = new FutureTask<>(call);
+                Thread.startVirtualThread(task);
+                assertThatThrownBy(() -> result(task))
+                        .hasCauseInstanceOf(UnavailableException.class);
+            }
+        });
     }
 
     @Test

@@ -39,6 +39,7 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.TransactionPriority;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -411,6 +412,18 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 retry,
                 updates,
                 functionExecutor);
+    }
+
+    /** Returns a client whose operations have another timeout. */
+    public AsyncCasClient withTimeout(Duration timeout) {
+        return new AsyncCasClient(
+                kv,
+                leaderKv,
+                runner.withTimeout(() -> timeout),
+                retry,
+                updates,
+                functionExecutor,
+                consistent);
     }
 
     /** Returns a client whose scans, counts and batch gets each return one state. */

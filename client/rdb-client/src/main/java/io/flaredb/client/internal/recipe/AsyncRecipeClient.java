@@ -155,9 +155,10 @@ record AsyncRecipeClient(
                         ttl,
                         published,
                         timeoutNanos,
+                        requestTimeout,
                         LockRequest.OnOutage.REJOIN);
         CompletableFuture<T> result =
-                deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
+                deliver(request.startBounded(), mapper, held -> held.ifPresent(LockHold::release));
         result.whenComplete((value, error) -> request.cancel());
         return result;
     }

@@ -2,6 +2,7 @@ package io.flaredb.client.internal.recipe;
 
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
+import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -94,6 +95,16 @@ final class CoordinationLoop {
                                     }
                                 }));
         return delay;
+    }
+
+    /**
+     * Returns a future that completes after a cleanup or after a timeout, whichever is first. The
+     * cleanup continues in the background. May be called on any thread.
+     */
+    CompletableFuture<Void> awaitAtMost(CompletableFuture<Void> cleanup, Duration timeout) {
+        CompletableFuture<Void> wait = cleanup.copy();
+        timer.poll(wait, timeout.toNanos(), () -> 0, () -> wait.complete(null));
+        return wait;
     }
 
     /** A scheduled task. Confined to the loop, so a cancelled task never runs. */

@@ -168,6 +168,7 @@ public final class DelegatedLocks {
                         Duration.ofMillis(ttlMs),
                         value,
                         timeoutNanos,
+                        timeout(),
                         LockRequest.OnOutage.FAIL);
         CompletableFuture<Optional<LockHold>> acquired = request.start();
         cancellation.thenRun(Context.ROOT.wrap(request::cancel));

@@ -92,7 +92,10 @@ final class KeyRegistration implements Registration, WatchListener {
 
     /** Writes the key. A failure before the future completes ends the registration. */
     CompletableFuture<Registration> start() {
-        loop.execute(this::advance);
+        loop.execute(() -> {
+            advance();
+            loop.execute(this::scheduleStartTimeout);
+        });
         return started;
     }
 
@@ -154,18 +157,22 @@ final class KeyRegistration implements Registration, WatchListener {
         // After an outage the lease still exists, and so does the key.
         LeaseRenewer.renewThroughOutages(valid);
         valid.onLost((NonBlockingCallback) () -> loop.execute(() -> onLeaseLost(valid)));
-        // The timer starts only now, because a grant that times out reports a more specific error.
-        if (!started.isDone()) {
-            CoordinationLoop.Delay timeout =
-                    loop.after(startDeadline.remainingNanos(), this::onStartTimeout);
-            started.whenComplete((registration, error) -> timeout.cancel());
-        }
     }
 
-    /** The watch and the write would otherwise each get the client's whole timeout again. */
+    /** Each step would otherwise get a whole timeout, and not that of the caller's view. */
+    private void scheduleStartTimeout() {
+        CoordinationLoop.Delay timeout =
+                loop.after(startDeadline.remainingNanos(), this::onStartTimeout);
+        started.whenComplete((registration, error) -> timeout.cancel());
+    }
+
     private void onStartTimeout() {
         String step =
-                watch == null ? "its watch was not established" : "its write was not acknowledged";
+                lease == null
+                        ? "its lease was not granted"
+                        : watch == null
+                                ? "its watch was not established"
+                                : "its write was not acknowledged";
         onFailure(
                 new UnavailableException(
                         "cannot register key "
@@ -289,7 +296,7 @@ final class KeyRegistration implements Registration, WatchListener {
                 release();
             }
         });
-        return stopped;
+        return loop.awaitAtMost(stopped, Duration.ofNanos(startDeadline.timeoutNanos()));
     }
 
     @Override

@@ -45,6 +45,9 @@ final class LockHold implements Leadership, LockManager.Contender {
     /** The key with which the holder waited. The view may still contain it. */
     private final @Nullable Bytes formerWaiterKey;
 
+    /** The timeout of the client or view that has acquired the lock. */
+    private final Duration callTimeout;
+
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
     private final CompletableFuture<Void> released = new CompletableFuture<>();
     private volatile long token;
@@ -62,12 +65,14 @@ final class LockHold implements Leadership, LockManager.Contender {
             LockKeys keys,
             PooledLease lease,
             long token,
-            @Nullable Bytes formerWaiterKey) {
+            @Nullable Bytes formerWaiterKey,
+            Duration callTimeout) {
         this.manager = manager;
         this.keys = keys;
         this.lease = lease;
         this.token = token;
         this.formerWaiterKey = formerWaiterKey;
+        this.callTimeout = callTimeout;
         this.confirmation = manager.confirmer.start(this, lease.id(), lease.ttl());
     }
 
@@ -224,14 +229,17 @@ final class LockHold implements Leadership, LockManager.Contender {
         return ApplicationCode.continuation().completeOn(manager.executor, release());
     }
 
-    /** Starts the release. The future completes on the loop. May be called on any thread. */
+    /**
+     * Starts the release. The future completes after it, or after the call timeout. May be called
+     * on any thread.
+     */
     CompletableFuture<Void> release() {
         if (!isHeld()) { // the timer that reports the loss may be late
             markLost();
         }
         closing = true;
         manager.loop.execute(this::startRelease);
-        return released;
+        return manager.loop.awaitAtMost(released, callTimeout);
     }
 
     /** Stops keeping the lock without releasing it, and returns its lease. */
@@ -330,7 +338,9 @@ final class LockHold implements Leadership, LockManager.Contender {
     private void writeValue(Bytes value, CompletableFuture<Boolean> result) {
         proclaiming = true;
         manager.loop.when(
-                manager.cas.put(keys.name(), token, value, Expiry.lease(lease.id())),
+                manager.cas
+                        .withTimeout(callTimeout)
+                        .put(keys.name(), token, value, Expiry.lease(lease.id())),
                 outcome -> {
                     if (outcome instanceof CasResult.Swapped swapped) {
                         token = swapped.version();

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.recipe;
 
+import com.google.common.math.LongMath;
 import com.google.common.primitives.Longs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
@@ -38,6 +39,10 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>At most one operation is in flight. After a write with an unknown outcome, the request revokes
  * its lease, which removes any key that it may have written, and starts again.
+ *
+ * <p>A {@linkplain #startBounded bounded} request can end the caller's wait while an operation is
+ * in flight. It then leaves the queue in the background, and releases the lock if it has acquired
+ * it.
  */
 final class LockRequest implements LockManager.Contender {
     private static final ScanOptions LAST_KEY =
@@ -45,6 +50,11 @@ final class LockRequest implements LockManager.Contender {
 
     /** With a shorter timeout, a stale view could make the request miss a free lock. */
     private static final long MIN_NANOS_TO_TRUST_VIEW = TimeUnit.SECONDS.toNanos(1);
+
+    /**
+     * The time after its timeout in which a request may complete its attempt or leave the queue.
+     */
+    private static final long GRACE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
 
     private static final int OVERLOAD_BACKOFF_FACTOR = 5;
     private static final long MAX_OVERLOAD_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(30);
@@ -128,6 +138,10 @@ final class LockRequest implements LockManager.Contender {
     private final @Nullable Bytes published;
 
     private final long timeoutNanos;
+
+    /** The timeout of the caller's client or view. */
+    private final Duration callTimeout;
+
     private final OnOutage onOutage;
     private final CompletableFuture<Optional<LockHold>> result = new CompletableFuture<>();
     private final Backoff backoff =
@@ -138,6 +152,7 @@ final class LockRequest implements LockManager.Contender {
     private Bytes waiterValue = Bytes.EMPTY;
     private long waiterVersion;
     private Delay timeout = Delay.none();
+    private Delay limit = Delay.none();
     private Delay retry = Delay.none();
     private State state = State.IDLE;
     private Wait wait;
@@ -155,18 +170,39 @@ final class LockRequest implements LockManager.Contender {
             Duration ttl,
             @Nullable Bytes published,
             long timeoutNanos,
+            Duration callTimeout,
             OnOutage onOutage) {
         this.manager = manager;
         this.keys = keys;
         this.ttl = ttl;
         this.published = published;
         this.timeoutNanos = timeoutNanos;
+        this.callTimeout = callTimeout;
         this.onOutage = onOutage;
         this.wait = timeoutNanos > 0 ? Wait.FIRST_ATTEMPT : Wait.ONLY_ATTEMPT;
     }
 
-    /** Starts the request. The future completes on the loop. May be called on any thread. */
+    /**
+     * Starts the request. The future completes on the loop, when the request has the lock or has
+     * left the queue. May be called on any thread.
+     */
     CompletableFuture<Optional<LockHold>> start() {
+        return start(NO_TIMEOUT);
+    }
+
+    /**
+     * Like {@link #start()}, but the future also completes if the cluster has not responded shortly
+     * after the timeout. A single attempt has the timeout of any other call.
+     */
+    CompletableFuture<Optional<LockHold>> startBounded() {
+        long callNanos = callTimeout.toNanos();
+        return start(
+                timeoutNanos <= 0
+                        ? callNanos
+                        : LongMath.saturatedAdd(timeoutNanos, Math.min(GRACE_NANOS, callNanos)));
+    }
+
+    private CompletableFuture<Optional<LockHold>> start(long limitNanos) {
         manager.loop.execute(() -> {
             if (!manager.add(this)) {
                 onClientClosed();
@@ -175,9 +211,26 @@ final class LockRequest implements LockManager.Contender {
             if (timeoutNanos > 0 && timeoutNanos != NO_TIMEOUT) {
                 timeout = manager.loop.after(timeoutNanos, () -> continueWith(wait.afterTimeout()));
             }
+            if (limitNanos != NO_TIMEOUT) {
+                limit = manager.loop.after(limitNanos, () -> stopWaiting(limitNanos));
+            }
             advance();
         });
         return result;
+    }
+
+    private void stopWaiting(long waitedNanos) {
+        if (outage != null) {
+            result.completeExceptionally(unavailable(outage));
+        } else if (wait == Wait.UNTIL_TIMEOUT || wait.isOver()) { // it has found the lock taken
+            result.complete(Optional.empty());
+        } else {
+            String reason =
+                    "the cluster has not responded within %d ms"
+                            .formatted(TimeUnit.NANOSECONDS.toMillis(waitedNanos));
+            result.completeExceptionally(unavailable(new UnavailableException(reason)));
+        }
+        continueWith(Wait.CANCELLED);
     }
 
     /** Leaves the queue. The request may still acquire the lock. May be called on any thread. */
@@ -363,19 +416,20 @@ final class LockRequest implements LockManager.Contender {
             lease = null;
         }
         if (outage != null && wait != Wait.CANCELLED) {
-            fail(
-                    new UnavailableException(
-                            "cannot acquire lock "
-                                    + keys.name()
-                                    + ": "
-                                    + (outage instanceof OutcomeUnknownException unknown
-                                            ? unknown.reason()
-                                            : outage.getMessage()),
-                            outage));
+            fail(unavailable(outage));
         } else {
             finish();
             result.complete(Optional.empty());
         }
+    }
+
+    private UnavailableException unavailable(Throwable cause) {
+        String reason =
+                cause instanceof OutcomeUnknownException unknown
+                        ? unknown.reason()
+                        : cause.getMessage();
+        return new UnavailableException(
+                "cannot acquire lock " + keys.name() + ": " + reason, cause);
     }
 
     private void acquired(long token) {
@@ -384,10 +438,12 @@ final class LockRequest implements LockManager.Contender {
             return; // advance() starts again
         }
         lease = null;
-        LockHold hold = new LockHold(manager, keys, held, token, waiterKey);
+        LockHold hold = new LockHold(manager, keys, held, token, waiterKey, callTimeout);
         hold.start();
         finish();
-        result.complete(Optional.of(hold));
+        if (!result.complete(Optional.of(hold))) {
+            hold.release();
+        }
     }
 
     private <T> void send(State during, CompletableFuture<T> operation, Consumer<T> onResponse) {
@@ -490,6 +546,7 @@ final class LockRequest implements LockManager.Contender {
     private void finish() {
         state = State.FINISHED;
         timeout.cancel();
+        limit.cancel();
         retry.cancel();
         unsubscribe();
         manager.remove(this);

@@ -65,8 +65,9 @@ record ThreadOwnedLock(String name, DistributedLock distributed, LocalLockTable 
         boolean acquired = false;
         try {
             ownsMutex = local.mutex.tryLock(timeoutNanos, TimeUnit.NANOSECONDS);
-            long waitedNanos = timeoutNanos == FOREVER_NANOS ? 0 : System.nanoTime() - startNanos;
-            acquired = ownsMutex && acquireInCluster(local, timeoutNanos - waitedNanos);
+
+            acquired =
+                    ownsMutex && acquireInCluster(local, remainingNanos(timeoutNanos, startNanos));
             return acquired;
         } finally {
             if (!acquired) {
@@ -76,6 +77,13 @@ record ThreadOwnedLock(String name, DistributedLock distributed, LocalLockTable 
                 table.release(name);
             }
         }
+    }
+
+    /** A positive timeout stays positive, because zero would allow the client's whole timeout. */
+    private static long remainingNanos(long timeoutNanos, long startNanos) {
+        return timeoutNanos == 0 || timeoutNanos == FOREVER_NANOS
+                ? timeoutNanos
+                : Math.max(1, timeoutNanos - (System.nanoTime() - startNanos));
     }
 
     private boolean acquireInCluster(LocalLockTable.LocalLock local, long timeoutNanos)
