@@ -7,9 +7,13 @@ import java.util.Optional;
 /**
  * Receives the changes of a {@link PrefixCache}.
  *
- * <p>The callbacks of one cache run one at a time, and may read the cache and call the client. The
- * cache applies no further change until a callback returns. It logs a callback's exception and
- * continues.
+ * <p>The callbacks of one cache run one at a time, and may block, read the cache and call the
+ * client. The cache does not wait for them, so it can be newer than the reported change. It logs a
+ * callback's exception and continues.
+ *
+ * <p>A listener receives every change in order, until it is 16 MiB of changes behind. It then
+ * receives only the latest entry of each changed key, and may miss a key that was created and
+ * deleted meanwhile.
  */
 @FunctionalInterface
 public interface CacheListener {

@@ -32,7 +32,8 @@ public interface PrefixCache extends AutoCloseable {
      * clients. It costs about one linearizable read per region of the prefix.
      *
      * @throws io.flaredb.client.InvalidRequestException if a listener of this cache calls it
-     * @throws io.flaredb.client.UnavailableException if the client's timeout passes first
+     * @throws io.flaredb.client.UnavailableException if the client's timeout passes first, which a
+     *     slow listener can cause
      */
     void sync();
 

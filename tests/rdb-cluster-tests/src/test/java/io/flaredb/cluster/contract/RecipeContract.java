@@ -445,6 +445,28 @@ abstract class RecipeContract {
     }
 
     @Test
+    void cacheAppliesChangesWhileAListenerBlocks() throws Exception {
+        CompletableFuture<Void> unblocked = new CompletableFuture<>();
+        List<String> changes = new CopyOnWriteArrayList<>();
+        long version = db.cas().put(utf8("blocked/old"), utf8("up"));
+        try (PrefixCache cache = db.recipes().cache(utf8("blocked/"))) {
+            cache.addListener((key, entry) -> {
+                CompletableFuture.anyOf(unblocked, testEnded).join();
+                changes.add(key.utf8() + " " + entry.isPresent());
+            });
+            db.cas().put(utf8("blocked/new"), utf8("up"));
+            db.cas().delete(utf8("blocked/old"), version);
+
+            awaitTrue(() -> cache.get(utf8("blocked/old")).isEmpty());
+
+            CompletableFuture<List<String>> synced =
+                    cache.syncAsync().thenApply(_ -> List.copyOf(changes));
+            unblocked.complete(null);
+            assertThat(result(synced)).containsExactly("blocked/new true", "blocked/old false");
+        }
+    }
+
+    @Test
     void registrationRestoresItsKeyUntilItIsClosed() {
         Bytes key = utf8("instances/restored");
         Registration registration = otherClient().recipes().register(key, utf8("a"), LONG_TTL);

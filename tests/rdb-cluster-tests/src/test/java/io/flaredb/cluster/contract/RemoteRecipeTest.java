@@ -396,6 +396,23 @@ class RemoteRecipeTest extends RecipeContract {
         }
     }
 
+    @Test
+    void cacheReportsAnOutageWhileAListenerBlocks() throws Exception {
+        CompletableFuture<Void> blocked = new CompletableFuture<>();
+        try (PrefixCache cache = db.recipes().cache(utf8("stuck/"))) {
+            cache.addListener((_, _) -> {
+                blocked.complete(null);
+                testEnded.join();
+            });
+            db.cas().put(utf8("stuck/a"), utf8("1"));
+            result(blocked);
+
+            cluster.restart(() -> awaitTrue(() -> !cache.isCurrent()));
+
+            awaitTrue(cache::isCurrent);
+        }
+    }
+
     private FlareDb patientClient() {
         others.add(
                 FlareDb.connect(
@@ -535,6 +552,7 @@ class RemoteRecipeTest extends RecipeContract {
         return new RecipeClient(
                 resources,
                 new SilentWatches(),
+                ForkJoinPool.commonPool(),
                 OperationRunner.direct(options, new OperationRunner.Lifecycle(options)),
                 options.timeout());
     }

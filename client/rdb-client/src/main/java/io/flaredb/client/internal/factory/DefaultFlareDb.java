@@ -231,7 +231,12 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public Recipes recipes() {
         var watches = new AsyncWatchClient(shared.watchManager, direct);
-        return new RecipeClient(shared.recipes, watches, direct, options.timeout());
+        return new RecipeClient(
+                shared.recipes,
+                watches,
+                shared.watchManager.listenerThreads(),
+                direct,
+                options.timeout());
     }
 
     @Override

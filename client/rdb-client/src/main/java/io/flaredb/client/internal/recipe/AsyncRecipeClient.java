@@ -36,6 +36,7 @@ import org.jspecify.annotations.Nullable;
 record AsyncRecipeClient(
         RecipeResources shared,
         AsyncWatches watches,
+        Executor listenerThreads,
         OperationRunner runner,
         Duration requestTimeout,
         Executor completionExecutor)
@@ -132,8 +133,8 @@ record AsyncRecipeClient(
                             "the cache's limit is " + maxBytes + " bytes; it must be positive"));
         }
         return deliver(
-                new WatchedCache(prefix, maxBytes, runner)
-                        .load(watches, shared.timer, requestTimeout),
+                new WatchedCache(prefix, maxBytes, runner, shared.timer, listenerThreads)
+                        .load(watches, requestTimeout),
                 cache -> cache,
                 PrefixCache::close);
     }

@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>One thread at a time may apply events. Any thread may read {@link #entries}.
  */
 final class RangeMirror {
-    private static final int ENTRY_OVERHEAD_BYTES = 128;
+    static final int ENTRY_OVERHEAD_BYTES = 128;
 
     /** A change of one entry. Null means that the key does not exist. */
     record Change(Bytes key, @Nullable VersionedValue before, @Nullable VersionedValue after) {}

@@ -20,6 +20,7 @@ import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.Executor;
 
 /** Implements {@link Recipes} by waiting for the futures of {@link AsyncRecipes}. Thread-safe. */
 public final class RecipeClient implements Recipes {
@@ -31,16 +32,22 @@ public final class RecipeClient implements Recipes {
      * Creates the client.
      *
      * @param watches serves caches and observers, and completes its futures directly
+     * @param listenerThreads runs the listeners of caches
      * @param runner completes its futures directly
      */
     public RecipeClient(
             RecipeResources shared,
             AsyncWatches watches,
+            Executor listenerThreads,
             OperationRunner runner,
             Duration timeout) {
         this.owners = shared.owners;
-        this.direct = new AsyncRecipeClient(shared, watches, runner, timeout, Runnable::run);
-        this.async = new AsyncRecipeClient(shared, watches, runner, timeout, shared.locks.executor);
+        this.direct =
+                new AsyncRecipeClient(
+                        shared, watches, listenerThreads, runner, timeout, Runnable::run);
+        this.async =
+                new AsyncRecipeClient(
+                        shared, watches, listenerThreads, runner, timeout, shared.locks.executor);
     }
 
     @Override

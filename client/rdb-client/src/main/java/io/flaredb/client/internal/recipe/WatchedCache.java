@@ -8,9 +8,8 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.watcher.InternalListener;
+import io.flaredb.client.internal.watcher.NonBlockingListener;
 import io.flaredb.client.internal.watcher.RangeWatcher;
 import io.flaredb.client.recipe.CacheListener;
 import io.flaredb.client.recipe.PrefixCache;
@@ -18,6 +17,7 @@ import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
@@ -28,33 +28,43 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Implements {@link PrefixCache} with one watch and a {@link RangeMirror}. Thread-safe. */
-final class WatchedCache implements PrefixCache, InternalListener {
-    private record Subscriber(CacheListener listener, ApplicationCode application) {}
+/**
+ * Implements {@link PrefixCache} with one watch and a {@link RangeMirror}. The watch's thread never
+ * runs the application's code, so the entries and {@link #isCurrent} do not wait for a listener.
+ * Thread-safe.
+ */
+final class WatchedCache implements PrefixCache, NonBlockingListener {
 
     private final Bytes prefix;
     private final long maxBytes;
     private final OperationRunner runner;
+    private final Timer timer;
 
     /** Its monitor makes {@link #entries} see a reload completely or not at all. */
     private final RangeMirror mirror;
 
-    private final List<Subscriber> subscribers = new CopyOnWriteArrayList<>();
+    private final CacheNotifier notifier;
     private final CompletableFuture<Watch> watch = new CompletableFuture<>();
     private final CompletableFuture<PrefixCache> loaded = new CompletableFuture<>();
     private final AtomicLong events = new AtomicLong();
     private final AtomicReference<@Nullable FlareDbException> failure = new AtomicReference<>();
-    private volatile @Nullable Thread notifyingThread;
+
     private volatile boolean synced;
     private volatile boolean connected = true;
 
-    WatchedCache(Bytes prefix, long maxBytes, OperationRunner runner) {
+    WatchedCache(
+            Bytes prefix,
+            long maxBytes,
+            OperationRunner runner,
+            Timer timer,
+            Executor listenerThreads) {
+        this.timer = timer;
+        this.notifier = new CacheNotifier(prefix, listenerThreads);
         this.runner = runner;
         this.prefix = prefix;
         this.maxBytes = maxBytes;
@@ -62,12 +72,12 @@ final class WatchedCache implements PrefixCache, InternalListener {
     }
 
     /** Starts the watch. The future completes when the initial state is loaded. */
-    CompletableFuture<PrefixCache> load(AsyncWatches watches, Timer timer, Duration timeout) {
+    CompletableFuture<PrefixCache> load(AsyncWatches watches, Duration timeout) {
         watches.watch(KeyRange.startingWith(prefix), WatchOptions.DEFAULT.withInitialState(), this)
                 .whenComplete((established, error) -> {
                     if (error == null) {
                         watch.complete(established);
-                        requireProgress(timer, timeout);
+                        requireProgress(timeout);
                     } else {
                         onError(Futures.unwrap(error));
                     }
@@ -78,14 +88,14 @@ final class WatchedCache implements PrefixCache, InternalListener {
     /**
      * An established watch reconnects without a time limit, but the caller must not wait forever.
      */
-    private void requireProgress(Timer timer, Duration timeout) {
+    private void requireProgress(Duration timeout) {
         long before = events.get();
         Runnable cancel =
                 timer.after(
                         timeout.toNanos(),
                         () -> {
                             if (events.get() != before && !timer.isClosed()) {
-                                requireProgress(timer, timeout);
+                                requireProgress(timeout);
                             } else if (!loaded.isDone()) {
                                 onError(
                                         new UnavailableException(
@@ -94,12 +104,6 @@ final class WatchedCache implements PrefixCache, InternalListener {
                             }
                         });
         loaded.whenComplete((cache, error) -> cancel.run());
-    }
-
-    /** The application can add listeners only to a loaded cache. */
-    @Override
-    public boolean mayBlock() {
-        return loaded.isDone();
     }
 
     @Override
@@ -117,12 +121,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
             return;
         }
         synced = mirror.isSynced();
-        for (RangeMirror.Change change : changes) {
-            if (failure.get() == null) {
-                notifyListeners(listener ->
-                        listener.onChange(change.key(), Optional.ofNullable(change.after())));
-            }
-        }
+        notifier.publish(changes);
         if (synced) {
             loaded.complete(this);
         }
@@ -134,9 +133,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
                 error instanceof FlareDbException known
                         ? known
                         : new RequestRejectedException("the cache has failed: " + error, error);
-        if (stop(cause)) {
-            notifyListeners(listener -> listener.onError(cause));
-        }
+        stop(cause, /* reportToListeners= */ true);
     }
 
     @Override
@@ -149,24 +146,12 @@ final class WatchedCache implements PrefixCache, InternalListener {
         connected = true;
     }
 
-    private void notifyListeners(Consumer<CacheListener> callback) {
-        notifyingThread = Thread.currentThread();
-        for (Subscriber each : subscribers) {
-            each.application.runCallback(
-                    () -> "a listener of the cache of prefix " + prefix,
-                    () -> callback.accept(each.listener));
+    private void stop(FlareDbException cause, boolean reportToListeners) {
+        if (failure.compareAndSet(null, cause)) {
+            watch.thenAccept(Watch::close);
+            loaded.completeExceptionally(cause);
+            notifier.stop(cause, reportToListeners);
         }
-        notifyingThread = null;
-    }
-
-    /** Returns false if the cache had already stopped. */
-    private boolean stop(FlareDbException cause) {
-        if (!failure.compareAndSet(null, cause)) {
-            return false;
-        }
-        watch.thenAccept(Watch::close);
-        loaded.completeExceptionally(cause);
-        return true;
     }
 
     private void checkUsable() {
@@ -192,7 +177,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
 
     @Override
     public void sync() {
-        if (Thread.currentThread().equals(notifyingThread)) {
+        if (notifier.isInCallback()) {
             throw new InvalidRequestException(
                     "a listener cannot wait for its own cache, which waits for the listener; use syncAsync");
         }
@@ -210,8 +195,23 @@ final class WatchedCache implements PrefixCache, InternalListener {
                 deadline -> {
                     checkUsable();
                     return watch.thenCompose(
-                            established -> ((RangeWatcher) established).sync(deadline));
+                                    established -> ((RangeWatcher) established).sync(deadline))
+                            .thenCompose(_ -> awaitListeners(deadline));
                 });
+    }
+
+    private CompletableFuture<Void> awaitListeners(Deadline deadline) {
+        CompletableFuture<Void> flushed = notifier.flush();
+        timer.poll(
+                flushed,
+                deadline.remainingNanos(),
+                () -> 0,
+                () ->
+                        flushed.completeExceptionally(
+                                new UnavailableException(
+                                        "the cache of prefix %s is current, but its listeners have not caught up%s"
+                                                .formatted(prefix, deadline.timeoutSuffix()))));
+        return flushed;
     }
 
     @Override
@@ -222,19 +222,16 @@ final class WatchedCache implements PrefixCache, InternalListener {
     @Override
     public void addListener(CacheListener listener) {
         Objects.requireNonNull(listener, "listener");
-        subscribers.add(new Subscriber(listener, ApplicationCode.registered()));
+        notifier.add(listener);
     }
 
     @Override
     public void removeListener(CacheListener listener) {
-        subscribers.stream()
-                .filter(each -> each.listener.equals(listener))
-                .findFirst()
-                .ifPresent(subscribers::remove);
+        notifier.remove(listener);
     }
 
     @Override
     public void close() {
-        stop(new RequestRejectedException("this cache is closed"));
+        stop(new RequestRejectedException("this cache is closed"), /* reportToListeners= */ false);
     }
 }

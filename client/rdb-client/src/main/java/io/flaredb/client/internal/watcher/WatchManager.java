@@ -14,6 +14,7 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -122,6 +123,11 @@ public final class WatchManager implements AutoCloseable {
         return transport;
     }
 
+    /** Returns the threads for the application's listeners. Only a manager for those has them. */
+    public Executor listenerThreads() {
+        return Objects.requireNonNull(listenerThreads);
+    }
+
     Backend backend() {
         return backend;
     }
@@ -135,12 +141,11 @@ public final class WatchManager implements AutoCloseable {
     }
 
     boolean mayBlock(WatchListener listener) {
-        return listenerThreads != null
-                && (!(listener instanceof InternalListener internal) || internal.mayBlock());
+        return listenerThreads != null && !(listener instanceof NonBlockingListener);
     }
 
     void execute(Runnable task, boolean mayBlock) {
-        Futures.dispatch(mayBlock ? Objects.requireNonNull(listenerThreads) : threads, task);
+        Futures.dispatch(mayBlock ? listenerThreads() : threads, task);
     }
 
     /** Returns whether a watcher is waiting for a thread of the given kind. */

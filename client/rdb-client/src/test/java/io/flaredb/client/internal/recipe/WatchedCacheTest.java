@@ -8,12 +8,20 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.recipe.CacheListener;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.net.flow.Timer;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.Executor;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -25,22 +33,19 @@ class WatchedCacheTest {
             });
     private static final KeyRange BEFORE_M = new KeyRange(Bytes.EMPTY, utf8("m"));
 
-    private final WatchedCache cache =
-            new WatchedCache(
-                    Bytes.EMPTY,
-                    700,
-                    OperationRunner.direct(
-                            FlareDbOptions.defaults(),
-                            new OperationRunner.Lifecycle(
-                                    FlareDbOptions.defaults()))); // five entries
+    @AutoClose private final Timer timer = new Timer("test-timer");
+
+    /** Runs the listeners. */
+    private Executor listenerThreads = Runnable::run;
+
+    private final WatchedCache cache = newCache(700); // five entries
     private final List<String> changes = new ArrayList<>();
 
     @BeforeEach
     void load() {
         List.of("a", "b", "c", "x").forEach(key -> put(key, 1));
         cache.onEvent(new WatchEvent.Synced(CURSOR));
-        cache.addListener((key, entry) ->
-                changes.add(key.utf8() + entry.map(it -> "@" + it.version()).orElse("-")));
+        cache.addListener(this::record);
     }
 
     @Test
@@ -86,6 +91,71 @@ class WatchedCacheTest {
 
         assertThatThrownBy(() -> cache.get(utf8("b"))).isInstanceOf(RequestRejectedException.class);
         assertThat(cache.isCurrent()).isFalse();
+    }
+
+    @Test
+    void coalescesTheChangesOfAListenerThatIsFarBehind() {
+        Queue<Runnable> stalled = new ArrayDeque<>();
+        listenerThreads = stalled::add;
+        WatchedCache large = newCache(Long.MAX_VALUE);
+        large.onEvent(new WatchEvent.Put(utf8("old"), 1, Bytes.EMPTY, true, CURSOR));
+        large.onEvent(new WatchEvent.Synced(CURSOR));
+        large.addListener(this::record);
+        Bytes value = Bytes.wrap(new byte[(int) (CacheNotifier.MAX_BACKLOG_BYTES / 3)]);
+
+        for (int version = 1; version <= 1_000; version++) {
+            large.onEvent(new WatchEvent.Put(utf8("hot"), version, value, false, CURSOR));
+        }
+        large.onEvent(new WatchEvent.Delete(utf8("old"), 1, CURSOR));
+        for (int i = 1; i <= 1_000; i++) {
+            large.onEvent(new WatchEvent.Put(utf8("brief" + i), 1, Bytes.EMPTY, false, CURSOR));
+            large.onEvent(new WatchEvent.Delete(utf8("brief" + i), 1, CURSOR));
+        }
+
+        assertThat(large.entries()).containsOnlyKeys(utf8("hot"));
+        while (!stalled.isEmpty()) {
+            stalled.remove().run();
+        }
+        assertThat(changes).containsExactly("hot@1", "hot@2", "hot@1000", "old-", "brief1000-");
+    }
+
+    @Test
+    void reportsItsFailureInsteadOfTheQueuedChanges() {
+        Queue<Runnable> stalled = new ArrayDeque<>();
+        listenerThreads = stalled::add;
+        List<Throwable> failures = new ArrayList<>();
+        cache.addListener(
+                new CacheListener() {
+                    @Override
+                    public void onChange(Bytes key, Optional<VersionedValue> entry) {}
+
+                    @Override
+                    public void onError(Throwable error) {
+                        failures.add(error);
+                    }
+                });
+
+        put("d", 1);
+        put("e", 1);
+
+        assertThat(cache.isCurrent()).isFalse();
+        stalled.remove().run();
+        assertThat(failures).singleElement().isInstanceOf(RequestRejectedException.class);
+        assertThat(changes).isEmpty();
+    }
+
+    private WatchedCache newCache(long maxBytes) {
+        FlareDbOptions options = FlareDbOptions.defaults();
+        return new WatchedCache(
+                Bytes.EMPTY,
+                maxBytes,
+                OperationRunner.direct(options, new OperationRunner.Lifecycle(options)),
+                timer,
+                task -> listenerThreads.execute(task));
+    }
+
+    private void record(Bytes key, Optional<VersionedValue> entry) {
+        changes.add(key.utf8() + entry.map(it -> "@" + it.version()).orElse("-"));
     }
 
     private void put(String key, long version) {
