@@ -24,6 +24,7 @@ import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.etcd.service.StreamTerminator;
+import io.flaredb.etcd.service.WatchRejector;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
@@ -68,6 +69,7 @@ public final class EtcdServer implements AutoCloseable {
     private final RecipeRunner recipes;
     private final EtcdMetrics metrics;
     private final EtcdAuthService auth;
+    private final WatchRejector watchRejector;
     private final SecondaryPort server;
     private final @Nullable AutoCompactor compactor;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
@@ -103,6 +105,7 @@ public final class EtcdServer implements AutoCloseable {
         var passwords = new Passwords(keySpace.scheduler().virtualThreads("etcd-login"));
         auth = new EtcdAuthService(keySpace, binder, passwords);
         var mover = new EtcdLeaderMover(node, keySpace, environment.accessControl().audit());
+        watchRejector = new WatchRejector(keySpace.access());
         List<BindableService> services =
                 Stream.of(
                                 kv,
@@ -117,6 +120,7 @@ public final class EtcdServer implements AutoCloseable {
                         .map(service ->
                                 store.admission()
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
+                        .map(watchRejector::guard)
                         .toList();
         EtcdAuthenticator authenticator = new EtcdAuthenticator(keySpace);
         metrics =
@@ -251,6 +255,7 @@ public final class EtcdServer implements AutoCloseable {
         auth.close();
         recipes.close();
         terminator.close();
+        watchRejector.close();
         watches.close();
         server.close();
         metrics.close();

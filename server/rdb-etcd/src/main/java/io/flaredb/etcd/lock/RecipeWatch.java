@@ -42,7 +42,7 @@ final class RecipeWatch implements AutoCloseable {
             if (!response.getCancelReason().isEmpty()) {
                 throw RecipeCall.error(response.getCancelReason());
             }
-            if (!response.getCreated()) {
+            if (response.getCanceled() || response.getEventsCount() > 0) {
                 return response.getCanceled() ? null : response;
             }
         }

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.mvcc;
 
+import com.google.common.base.CaseFormat;
 import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.grpc.Status;
@@ -55,6 +56,15 @@ public enum EtcdError {
     /** Clients compare the text with etcd's, so only the metrics show the reason. */
     public static Status tooManyRequests(RejectionReason reason) {
         return TOO_MANY_REQUESTS.status.withCause(new BlockedException(reason));
+    }
+
+    /** Formats a status as Go does, for a watcher's {@code cancel_reason}. */
+    public static String cancelReasonOf(Status status) {
+        return "rpc error: code = %s desc = %s"
+                .formatted(
+                        CaseFormat.UPPER_UNDERSCORE.to(
+                                CaseFormat.UPPER_CAMEL, status.getCode().name()),
+                        status.getDescription());
     }
 
     public Status status() {

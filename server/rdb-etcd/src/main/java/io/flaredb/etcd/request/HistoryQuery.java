@@ -108,7 +108,8 @@ final class HistoryQuery {
                         new ChangePosition(request.getUntilRevision(), request.getUntilOrdinal()),
                         ChangePosition.after(PendingRevision.lastCompleteRevision(state)));
         ChangePosition end = Comparators.max(from, until);
-        page.setNextRevision(end.revision())
+        page.setReadableRevision(firstRevision)
+                .setNextRevision(end.revision())
                 .setNextOrdinal(end.ordinal())
                 .setCompleteIndex(appliedIndex);
         reader.scanChanges(

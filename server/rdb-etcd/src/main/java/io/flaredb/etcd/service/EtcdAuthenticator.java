@@ -5,9 +5,7 @@ import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AuthGrpc;
 import io.flaredb.etcd.proto.ClusterGrpc;
-import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.WatchGrpc;
-import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -66,33 +64,21 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
                 cluster()
                         .audit()
                         .denied(caller, "Etcd" + method.getBareMethodName(), e.getStatus());
-                reject(call, translate(e.getStatus(), caller, token != null));
-                return new ServerCall.Listener<>() {};
+                Status denial = translate(e.getStatus(), caller, token != null);
+                if (!isLeftToWatchRejector(method, denial)) {
+                    call.close(denial, new Metadata());
+                    return new ServerCall.Listener<>() {};
+                }
             }
             caller = anonymous;
         }
         return Contexts.interceptCall(caller.attachTo(Context.current()), call, headers, next);
     }
 
-    /** etcd rejects the watcher. Clients that see only the stream fail would reconnect forever. */
-    @SuppressWarnings("unchecked") // the method has this type of response
-    private static <R> void reject(ServerCall<?, R> call, Status status) {
-        if (status.getCode() == Status.Code.UNAUTHENTICATED
-                && WatchGrpc.SERVICE_NAME.equals(call.getMethodDescriptor().getServiceName())) {
-            call.sendHeaders(new Metadata());
-            call.sendMessage(
-                    (R)
-                            WatchResponse.newBuilder()
-                                    .setHeader(ResponseHeader.getDefaultInstance())
-                                    .setWatchId(-1)
-                                    .setCreated(true)
-                                    .setCanceled(true)
-                                    .setCancelReason(
-                                            "rpc error: code = Unauthenticated desc = "
-                                                    + status.getDescription())
-                                    .build());
-        }
-        call.close(status, new Metadata());
+    /** Such a call continues without credentials, as far as the {@link WatchRejector}. */
+    private static boolean isLeftToWatchRejector(MethodDescriptor<?, ?> method, Status denial) {
+        return denial.getCode() == Status.Code.UNAUTHENTICATED
+                && WatchGrpc.SERVICE_NAME.equals(method.getServiceName());
     }
 
     /**

@@ -1,6 +1,5 @@
 package io.flaredb.etcd.watch;
 
-import com.google.common.base.CaseFormat;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.etcd.mvcc.ChangePosition;
@@ -202,7 +201,7 @@ public final class EtcdWatchStream {
             reject(state, reasonOf(e));
             return;
         } catch (EtcdException e) {
-            reject(state, reasonOf(e.getStatus()));
+            reject(state, EtcdError.cancelReasonOf(e.getStatus()));
             return;
         }
         feed.add(watcher, state);
@@ -220,19 +219,11 @@ public final class EtcdWatchStream {
 
     private static String reasonOf(RequestDeniedException denial) {
         return switch (denial.code()) {
-            case PERMISSION_DENIED -> reasonOf(EtcdError.PERMISSION_DENIED.status());
-            case UNAUTHENTICATED -> reasonOf(EtcdError.INVALID_AUTH_TOKEN.status());
+            case PERMISSION_DENIED ->
+                    EtcdError.cancelReasonOf(EtcdError.PERMISSION_DENIED.status());
+            case UNAUTHENTICATED -> EtcdError.cancelReasonOf(EtcdError.INVALID_AUTH_TOKEN.status());
             default -> "flaredb: " + denial.getMessage();
         };
-    }
-
-    /** Formats a status as Go does. */
-    private static String reasonOf(Status status) {
-        return "rpc error: code = %s desc = %s"
-                .formatted(
-                        CaseFormat.UPPER_UNDERSCORE.to(
-                                CaseFormat.UPPER_CAMEL, status.getCode().name()),
-                        status.getDescription());
     }
 
     private void cancel(long id, KeySpaceState state) {
@@ -356,7 +347,7 @@ public final class EtcdWatchStream {
         }
         buffer.add(slice.events());
         watcher.moveTo(slice.next());
-        long complete = watcher.hasPending() ? watcher.next().revision() - 1 : feed.revision();
+        long complete = completeRevision(watcher);
         if (buffer.isEmpty() || buffer.firstRevision() <= complete) {
             if (buffer.truncateAfter(complete)) { // other watchers are served before that revision
                 watcher.moveTo(ChangePosition.after(complete));
@@ -390,8 +381,12 @@ public final class EtcdWatchStream {
         }
     }
 
-    private void reserveLargeRevision(EtcdWatcher watcher) {
+    /** Returns the last revision that has no unread event for a watcher. */
+    private long completeRevision(EtcdWatcher watcher) {
+        return watcher.hasPending() ? watcher.next().revision() - 1 : feed.revision();
+    }
 
+    private void reserveLargeRevision(EtcdWatcher watcher) {
         if (largeRevisions.isTooLarge(watcher, buffer.firstRevision(), buffer.encodedBytes())) {
             watcher.forceFragments(buffer.firstRevision());
             discardRevision(watcher);
@@ -423,7 +418,7 @@ public final class EtcdWatchStream {
         List<ByteString> events = buffer.takeAllEncoded();
         var field = UnknownFieldSet.Field.newBuilder();
         events.forEach(field::addLengthDelimited);
-        watcher.onEventsSent();
+        watcher.onEventsSent(revision);
         dispatcher.resources.metrics().events().increment(events.size());
         largeRevisions.onSending(this);
         sink.sendEncoded(
@@ -446,7 +441,7 @@ public final class EtcdWatchStream {
     private void sendEvents(
             EtcdWatcher watcher, List<Event> events, long revision, boolean isFragment) {
         if (!events.isEmpty()) {
-            watcher.onEventsSent();
+            watcher.onEventsSent(events.getLast().getKv().getModRevision());
             dispatcher.resources.metrics().events().increment(events.size());
             send(response(watcher.id(), revision).addAllEvents(events).setFragment(isFragment));
         }
@@ -465,7 +460,7 @@ public final class EtcdWatchStream {
             }
         } catch (EtcdException e) {
             if (EtcdError.PERMISSION_DENIED.isCauseOf(e)) {
-                end(watcher, reasonOf(e.getStatus()));
+                end(watcher, EtcdError.cancelReasonOf(e.getStatus()));
             } else {
                 demandNewToken(e.getStatus().getDescription());
             }
@@ -475,6 +470,12 @@ public final class EtcdWatchStream {
 
     /** After UNAVAILABLE, clients log in again and resume their watches. */
     private void demandNewToken(@Nullable String reason) {
+        for (EtcdWatcher watcher : watchers.all()) {
+            long complete = completeRevision(watcher);
+            if (watcher.needsProgressToResume(complete, feed.readableRevision())) {
+                send(response(watcher.id(), complete));
+            }
+        }
         abort(Status.UNAVAILABLE.withDescription(reason));
     }
 

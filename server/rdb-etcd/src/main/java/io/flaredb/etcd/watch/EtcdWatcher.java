@@ -48,6 +48,9 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
     private long oversizedRevision;
     private boolean hasSentInInterval;
 
+    /** The lowest revision at which the client may resume on another stream. */
+    private long resumeRevision;
+
     EtcdWatcher(
             long id,
             KeyRange range,
@@ -67,6 +70,8 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
                 request.getStartRevision() <= 0
                         ? ChangePosition.after(state.getRevision())
                         : ChangePosition.startOf(request.getStartRevision());
+        this.resumeRevision =
+                request.getStartRevision() <= 0 ? state.getRevision() : request.getStartRevision();
     }
 
     long id() {
@@ -247,8 +252,17 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
         return range.contains(Objects.requireNonNull(item.key())) && passesFilters(item.event());
     }
 
-    void onEventsSent() {
+    void onEventsSent(long lastRevision) {
         hasSentInInterval = true;
+        resumeRevision = lastRevision + 1;
+    }
+
+    /**
+     * Returns whether the client would resume at a compacted revision, unless a progress
+     * notification moves it to a later one. Other clients get none, since they have not asked.
+     */
+    boolean needsProgressToResume(long completeRevision, long readableRevision) {
+        return resumeRevision < readableRevision && resumeRevision <= completeRevision;
     }
 
     /** Counts a progress interval. Returns whether a notification at a revision is due. */

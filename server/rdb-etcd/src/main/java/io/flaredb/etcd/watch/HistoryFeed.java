@@ -37,6 +37,7 @@ final class HistoryFeed {
     private ChangePosition end = cacheStart;
     private long cachedBytes;
     private long versionBase;
+    private long readableRevision;
     private int watchersOfPrevious;
     private boolean polling;
     private volatile int watcherCount;
@@ -50,6 +51,11 @@ final class HistoryFeed {
     /** Returns the last revision whose events have all been marked. */
     long revision() {
         return end.revision() - 1;
+    }
+
+    /** Returns the first revision that was not compacted when the last page was read. */
+    long readableRevision() {
+        return readableRevision;
     }
 
     /** Returns whether the feed is running and has not reached a revision yet. */
@@ -118,6 +124,7 @@ final class HistoryFeed {
     private void onPage(HistoryPage page, boolean withPrevious) {
         ChangePosition next = EventSlice.nextOf(page);
         versionBase = page.getVersionBase();
+        readableRevision = page.getReadableRevision();
         if (page.getCompacted()) { // each watcher's own read of the gap cancels it
             watchers.forEach(watcher -> watcher.markPending(end, next));
             restartAt(next);

@@ -26,7 +26,9 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthRoleDeleteRequest;
 import io.flaredb.etcd.proto.AuthStatusRequest;
+import io.flaredb.etcd.proto.AuthUserDeleteRequest;
 import io.flaredb.etcd.proto.AuthenticateRequest;
 import io.flaredb.etcd.proto.ClusterGrpc;
 import io.flaredb.etcd.proto.CompactionRequest;
@@ -53,6 +55,7 @@ import io.flaredb.etcd.proto.UnlockRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
@@ -95,6 +98,7 @@ import java.util.function.Function;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -102,6 +106,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests a cluster with TLS. Its second store has no replica, so it forwards every request. */
@@ -109,6 +114,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class EtcdAccessTest {
+    private static final String LOG_IN_AGAIN = "UNAVAILABLE: etcdserver: invalid auth token";
+
     private final List<ManagedChannel> channels = new ArrayList<>();
     private final SimpleMeterRegistry metrics = new SimpleMeterRegistry();
     private TestCertificates ca;
@@ -276,6 +283,7 @@ class EtcdAccessTest {
 
         assertThat(entries)
                 .filteredOn(each -> each.contains("operation=EtcdSnapshot"))
+                .filteredOn(each -> !each.contains("user=anonymous")) // from other test classes
                 .map(each -> each.replaceAll(".*event=(\\w+) user=(\\S+) .*", "$1 $2"))
                 .containsExactly("denied alice", "admin_started " + user, "admin_finished " + user);
     }
@@ -541,12 +549,83 @@ class EtcdAccessTest {
             root.disableAuth();
 
             assertThatThrownBy(() -> user.put("alice/a")).hasMessage(INVALID_TOKEN);
-            var watch = WatchGrpc.newBlockingV2Stub(user.channel()).watch();
-            assertThat(watch.read().getCancelReason()).endsWith("etcdserver: invalid auth token");
-            assertThatThrownBy(watch::read).hasMessage(INVALID_TOKEN);
+            assertRejectsToken(user.watch("alice/a").read());
             assertThatThrownBy(() -> stranger.put("alice/a")).hasMessage(NO_USER);
             alice.put("app/a");
         }
+    }
+
+    /** The ways in which a token ends while its user can log in again. */
+    enum TokenEnd {
+        PASSWORD_SET,
+        USER_RECREATED,
+        AUTH_TOGGLED
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void endedTokenRejectsEachWatcherButNotItsStream(TokenEnd end) throws Exception {
+        String name = "ended-" + end.ordinal();
+        try (EtcdServer port =
+                EtcdServer.start(space.cluster().store(), name, new HostAndPort("127.0.0.1", 0))) {
+            var root =
+                    new TestCaller(connect(port.address(), ca.client("root").channelCredentials()));
+            var stranger = new TestCaller(connect(port.address(), ca.anonymous()));
+            root.addUser("root");
+            root.addOwnerOfPrefix("app");
+            root.enableAuth();
+            TestCaller app = stranger.as("app");
+            var open = app.watch("app/a");
+            open.read();
+
+            switch (end) {
+                case PASSWORD_SET -> root.changePassword("app", "app-password");
+                case USER_RECREATED -> {
+                    root.auth()
+                            .userDelete(AuthUserDeleteRequest.newBuilder().setName("app").build());
+                    root.auth()
+                            .roleDelete(AuthRoleDeleteRequest.newBuilder().setRole("app").build());
+                    root.addOwnerOfPrefix("app");
+                }
+                case AUTH_TOGGLED -> {
+                    root.disableAuth();
+                    root.enableAuth();
+                }
+            }
+            root.put("app/a");
+
+            assertThatThrownBy(open::read).hasMessage(LOG_IN_AGAIN);
+            var resumed = app.watch("app/a");
+            assertRejectsToken(resumed.read());
+            resumed.write(
+                    WatchRequest.newBuilder()
+                            .setCreateRequest(WatchCreateRequest.getDefaultInstance())
+                            .build());
+            assertRejectsToken(resumed.read());
+            assertThat(stranger.as("app").watch("app/a").read().getCanceled()).isFalse();
+        }
+    }
+
+    @Test
+    void rejectedWatchStreamsBeyondTheLimitEndWithARetryableStatus() throws Exception {
+        try (EtcdServer port = serve(forwardingStore, null)) {
+            var caller = new TestCaller(connect(port.address(), ca.anonymous())).withToken("old");
+            for (int i = 0; i < 256; i++) {
+                assertRejectsToken(caller.watch("app/a").read());
+            }
+
+            var excess = caller.watch("app/a");
+
+            assertRejectsToken(excess.read());
+            assertThatThrownBy(excess::read).hasMessage(LOG_IN_AGAIN);
+        }
+    }
+
+    private static void assertRejectsToken(WatchResponse response) {
+        assertThat(response.getCreated() && response.getCanceled()).isTrue();
+        assertThat(response.getCancelReason())
+                .isEqualTo(
+                        "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
     }
 
     @Test
@@ -784,7 +863,7 @@ class EtcdAccessTest {
     }
 
     /** The store keeps advertising the URL of its first port. */
-    private EtcdServer serve(StoreServer store, TlsFiles files) {
+    private EtcdServer serve(StoreServer store, @Nullable TlsFiles files) {
         var urls = Map.copyOf(store.node().services().ownUrls());
         EtcdServer port =
                 EtcdServer.start(

@@ -40,6 +40,7 @@ import io.flaredb.etcd.proto.Permission;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.SnapshotRequest;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -442,6 +443,32 @@ class EtcdAuthTest {
         root.put("app/a");
 
         assertThatThrownBy(watch::read).hasMessage("UNAVAILABLE: etcdserver: invalid auth token");
+    }
+
+    @Test
+    void watcherThatWasIdleDuringACompactionLearnsWhereToResumeWithANewToken() throws Exception {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+        var watch = app.watch("app/a");
+        watch.read();
+        var other = app.watch("app/b");
+        other.read();
+        root.put("elsewhere");
+        long compacted = root.put("app/b").getHeader().getRevision();
+        other.read(); // the node has read the history that is compacted next
+        root.kv().compact(CompactionRequest.newBuilder().setRevision(compacted).build());
+
+        root.changePassword("app", "new");
+        root.put("app/a");
+        root.put("app/b");
+
+        WatchResponse progress = watch.read();
+        assertThat(progress.getEventsList()).isEmpty();
+        assertThat(progress.getHeader().getRevision()).isEqualTo(compacted);
+        for (var each : List.of(watch, other)) {
+            assertThatThrownBy(each::read)
+                    .hasMessage("UNAVAILABLE: etcdserver: invalid auth token");
+        }
     }
 
     @Test
