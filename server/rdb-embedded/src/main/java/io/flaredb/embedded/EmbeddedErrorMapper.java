@@ -8,6 +8,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.request.RequestFailure;
@@ -38,7 +39,8 @@ final class EmbeddedErrorMapper {
             case STORE_NOT_WRITABLE ->
                     new RequestRejectedException(
                             "the embedded store rejects writes: "
-                                    + error.getStoreNotWritable().getReason());
+                                    + error.getStoreNotWritable().getReason(),
+                            new StoreNotWritableException(error.getStoreNotWritable().getReason()));
             // The only replica is not the leader while it starts or stops, or after it has failed.
             case NOT_LEADER -> new RetryableException("the embedded store is not serving requests");
             case REGION_NOT_FOUND ->

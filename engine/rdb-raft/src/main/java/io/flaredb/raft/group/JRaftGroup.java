@@ -692,7 +692,9 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         try {
             operation.start(running, done);
         } catch (IllegalArgumentException | IllegalStateException e) {
-            result.completeExceptionally(new GroupBusyException(String.valueOf(e.getMessage())));
+            result.completeExceptionally(
+                    new GroupBusyException(
+                            String.valueOf(e.getMessage()), RejectionReason.CHANGE_NOT_READY));
         }
         return result;
     }

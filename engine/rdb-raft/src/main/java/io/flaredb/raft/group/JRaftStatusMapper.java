@@ -26,14 +26,26 @@ record JRaftStatusMapper(JRaftGroup<?> group) {
         return error == RaftError.ECATCHUP ? new NotCaughtUpException(message) : busy(status);
     }
 
-    /** Only the message text distinguishes a leadership transfer from a full queue. */
+    /** Only the message text distinguishes the causes of EBUSY. */
     static GroupBusyException busy(Status status) {
         String message = String.valueOf(status.getErrorMsg());
         return new GroupBusyException(
                 message,
-                message.contains("transferring")
-                        ? RejectionReason.LEADER_TRANSFER
-                        : RejectionReason.RAFT_QUEUE);
+                status.getRaftError() == RaftError.EBUSY
+                        ? reasonOfBusy(message)
+                        : RejectionReason.CHANGE_NOT_READY);
+    }
+
+    private static RejectionReason reasonOfBusy(String message) {
+        if (message.contains("transferring") || message.equals("Not a leader")) {
+            return RejectionReason.LEADER_TRANSFER;
+        }
+        if (message.contains("configuration")) {
+            return RejectionReason.CONFLICTING_CHANGE;
+        }
+        return message.contains("snapshot")
+                ? RejectionReason.CHANGE_NOT_READY
+                : RejectionReason.RAFT_QUEUE;
     }
 
     /** A read that has started fails if no quorum confirms the leader in time. */

@@ -24,7 +24,7 @@ public enum RejectionReason {
     LIMIT_EXCEEDED(20, "the request exceeds a limit or a quota"),
 
     KEY_LOCKED(0, "a transaction has locked the key"),
-    KEY_RESERVED(0, "an older transaction or update has reserved the key"),
+    KEY_RESERVED(0, "an older transaction, update or waiting request has reserved the key"),
     LOG_ENTRY_FULL(0, "other large requests have filled the log entry"),
     LARGE_WRITE(20, "a large write is in progress"),
     COMMIT_INTERRUPTED(0, "the transaction could not prepare all its regions"),
@@ -35,6 +35,7 @@ public enum RejectionReason {
     NO_QUORUM(20, "no majority of the region's replicas has confirmed the read in time"),
     RANGE_CHANGE(20, "the region is being split or merged"),
     CONFLICTING_CHANGE(200, "another change of the region is in progress"),
+    CHANGE_NOT_READY(200, "the region is not ready for the change"),
     REPLICA_INSTALL(500, "the replica is installing a snapshot of the region"),
     REPLICAS_DIFFER(200, "the region's replicas differ"),
     RESTORE(100, "a backup is being restored"),

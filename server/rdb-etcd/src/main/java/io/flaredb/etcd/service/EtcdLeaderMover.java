@@ -66,9 +66,12 @@ public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog 
         if (error == null) {
             return rejection(RequestFailure.of(failure).message());
         }
-        return error.hasNotLeader()
-                ? EtcdError.NOT_LEADER.exception()
-                : rejection("another change of the key space's region is in progress; retry later");
+        if (error.hasNotLeader() || error.hasRegionNotFound()) {
+            return EtcdError.NOT_LEADER.exception();
+        }
+        return rejection(
+                "cannot move the leader: %s; retry later"
+                        .formatted(Futures.unwrap(failure).getMessage()));
     }
 
     private static EtcdException rejection(String reason) {

@@ -112,10 +112,11 @@ public final class ReadPool implements AutoCloseable {
             }
         } catch (RejectedExecutionException | OutOfMemoryError e) { // OOM: cannot create a thread
             task.memory.close();
-            throw RegionErrors.serverIsBusy(
-                    threads.isShutdown()
-                            ? RejectionReason.SHUTTING_DOWN
-                            : RejectionReason.READ_MEMORY);
+            throw threads.isShutdown()
+                    ? RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN)
+                    : RegionErrors.serverIsBusy(
+                            RejectionReason.READ_MEMORY,
+                            "cannot start a thread for the read: " + e.getMessage());
         }
     }
 

@@ -149,7 +149,9 @@ public final class ConfChangeCoordinator {
     private void checkConfiguredReplicas(RegionPeer region, Region before) {
         int configured = configuredReplicas;
         if (configured == 0) { // The next store heartbeat reports the number.
-            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CHANGE_NOT_READY,
+                    "the store has not learned the number of replicas from the placement driver yet");
         }
         if (before.getPeersCount() <= configured) {
             String alternative = region.dispute().isOpen() ? "" : "add another replica first, or ";

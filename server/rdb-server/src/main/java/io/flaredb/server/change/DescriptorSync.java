@@ -97,7 +97,10 @@ public final class DescriptorSync {
                                         && !region.metadata().isMembershipAssumed())
                 .thenApply(synced -> {
                     if (!synced) {
-                        throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
+                        throw RegionErrors.serverIsBusy(
+                                RejectionReason.CHANGE_NOT_READY,
+                                "region %s has not committed its current replicas to its metadata yet"
+                                        .formatted(region.id()));
                     }
                     return region.descriptor();
                 });

@@ -65,7 +65,10 @@ final class PeerAddition extends ConfChange {
         }
         // A compaction keeps the entries since the previous one, and truncates asynchronously.
         if (compactions++ == MAX_COMPACTION_ROUNDS) {
-            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CHANGE_NOT_READY,
+                    "region %s has not compacted its log since its last split or merge yet"
+                            .formatted(region.id()));
         }
         var compacted =
                 region.propose(NO_OP).thenComposeAsync(_ -> region.group().snapshot(), loop);

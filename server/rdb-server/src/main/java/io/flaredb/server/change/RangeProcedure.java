@@ -92,10 +92,17 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
                         DRAIN_TIMEOUT,
                         () -> drainsLeft == 0 || !region.stateMachine().transactions().hasLocks()),
                 isIdle -> {
-                    if (!isIdle || drainsLeft == 0) {
+                    if (!isIdle) {
                         throw RegionErrors.serverIsBusy(
-                                RejectionReason.CONFLICTING_CHANGE,
+                                RejectionReason.KEY_LOCKED,
                                 "transactions hold locks in region " + region.id());
+                    }
+                    if (drainsLeft == 0) {
+                        checkCanChange();
+                        throw RegionErrors.serverIsBusy(
+                                RejectionReason.CHANGE_NOT_READY,
+                                "region %s was not idle in %d attempts"
+                                        .formatted(region.id(), MAX_DRAINS));
                     }
                     checkBeforeProposal();
                     propose(state, change, onResult);

@@ -67,8 +67,14 @@ final class RegionMerge extends RangeProcedure<Region> {
         // A replica that is replaying its log could show the frozen state of an earlier attempt.
         var read =
                 Futures.started(() -> source.group().readIndex(RaftGroup.Consistency.READ_INDEX))
-                        .exceptionally(_ -> {
-                            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
+                        .exceptionally(failure -> {
+                            // The source's own error would change the client's route to the target.
+                            throw RegionErrors.serverIsBusy(
+                                    RejectionReason.CHANGE_NOT_READY,
+                                    "cannot read the state of region %s: %s"
+                                            .formatted(
+                                                    sourceId,
+                                                    Futures.unwrap(failure).getMessage()));
                         });
         awaitReplicas(State.READING_SOURCE, read, FROZEN_TIMEOUT, () -> check(source));
     }
@@ -154,8 +160,15 @@ final class RegionMerge extends RangeProcedure<Region> {
         }
         source.dispute().check();
         source.checkNotRestoring();
-        if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
-            throw RegionErrors.serverIsBusy(RejectionReason.CONFLICTING_CHANGE);
+        if (source.mergePhase() != MergePhase.NONE) {
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CONFLICTING_CHANGE,
+                    "region " + source.id() + " is being merged");
+        }
+        if (source.metadata().isMembershipAssumed()) {
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CHANGE_NOT_READY,
+                    "region " + source.id() + " has not confirmed its replicas yet");
         }
     }
 

@@ -78,7 +78,10 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
         }
         checkCanChange();
         if (flusher.regions().hasLeaderlessChild(region)) {
-            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CHANGE_NOT_READY,
+                    "the right neighbor of region %s has not elected a leader yet"
+                            .formatted(region.id()));
         }
     }
 
@@ -118,7 +121,10 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
     void checkBeforeProposal() {
         super.checkBeforeProposal();
         if (loop.scheduler().nanoTime() - startNanos > ADMISSION_LIFETIME.toNanos()) {
-            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CHANGE_NOT_READY,
+                    "preparing the split took more than %d s"
+                            .formatted(ADMISSION_LIFETIME.toSeconds()));
         }
     }
 

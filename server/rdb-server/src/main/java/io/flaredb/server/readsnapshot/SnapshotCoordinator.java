@@ -154,7 +154,9 @@ public final class SnapshotCoordinator implements AutoCloseable {
         Pending<Boolean> earlier = updates.get(update);
         if (earlier == null
                 && handle.exceedsLimit(updates.keySet().stream().map(Update::handle).toList())) {
-            throw RegionErrors.serverIsBusy(RejectionReason.READ_SNAPSHOT);
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.READ_SNAPSHOT,
+                    "too many snapshots are being renewed or released");
         }
         CompletableFuture<Boolean> lost =
                 earlier == null ? loop.submit(() -> execute(update)) : earlier.result();

@@ -55,6 +55,8 @@ public final class RegionErrors {
             // The replica has failed, is stopping or is incomplete, so the client should try
             // another.
             case ClosedException _ -> notLeader(region, null);
+            case GroupBusyException e when e.reason() == RejectionReason.CHANGE_NOT_READY ->
+                    serverIsBusy(e.reason(), "Raft has rejected the change: " + e.getMessage());
             case GroupBusyException e -> serverIsBusy(e.reason());
             case RuntimeException e -> e;
             default -> new IllegalStateException(cause);

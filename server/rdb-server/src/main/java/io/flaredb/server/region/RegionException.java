@@ -13,14 +13,17 @@ public final class RegionException extends RuntimeException {
 
     public RegionException(RegionError error) {
         // No stack trace: a busy store throws this thousands of times per second.
-        super(
-                error.hasServerIsBusy()
-                        ? error.getServerIsBusy().getMessage()
-                        : error.getKindCase().name(),
-                null,
-                false,
-                false);
+        super(describe(error), null, false, false);
         this.error = error;
+    }
+
+    private static String describe(RegionError error) {
+        if (error.hasServerIsBusy()) {
+            return error.getServerIsBusy().getMessage();
+        }
+        return error.hasStoreNotWritable()
+                ? error.getStoreNotWritable().getReason()
+                : error.getKindCase().name();
     }
 
     public RegionError error() {

@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import com.google.common.base.Throwables;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.RejectionReason;
@@ -9,6 +10,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.CrossRegionException;
+import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.transaction.Footprint;
@@ -311,7 +313,9 @@ final class CommitAttempt {
                                 : cause.getMessage());
         return switch (cause) {
             case InvalidRequestException _ -> new IllegalArgumentException(reason);
-            case RequestRejectedException _ -> RegionErrors.storeNotWritable(reason);
+            case RequestRejectedException e
+                    when Throwables.getRootCause(e) instanceof StoreNotWritableException ->
+                    RegionErrors.storeNotWritable(reason);
             case FlareDbException _ ->
                     RegionErrors.serverIsBusy(RejectionReason.COMMIT_INTERRUPTED, reason);
             case CrossRegionException _ ->

@@ -43,7 +43,7 @@ final class LockWaiter<R> {
     boolean delayedByReservation;
     private final Supplier<CompletableFuture<R>> operation;
     private final @Nullable Duration timeout; // of the caller
-    private RejectionReason reason = RejectionReason.KEY_LOCKED; // of the last block
+    private RejectionReason reason = RejectionReason.KEY_RESERVED; // of the current wait
     private boolean delayedByReader;
     private long delayedUntilNanos;
     private long nextAttemptNanos;
@@ -75,15 +75,30 @@ final class LockWaiter<R> {
         return command instanceof Command.CasExpire || command instanceof Command.CasDeleteRange;
     }
 
-    /** A deferral restarts the maximum wait, because a rejected command would lose its place. */
+    /** Each log entry executes a deferrable command, so a deferred one needs no retry delay. */
     void onBlocked(RejectionReason cause, Duration maxWait, long nowNanos) {
         running = false;
-        reason = cause;
-        deferred = isDeferrable(command);
+        deferred = isDeferral(cause);
         if (deferred) {
+            nextAttemptNanos = nowNanos;
+        }
+        waitFor(cause, maxWait, nowNanos);
+    }
+
+    /**
+     * Records why the request cannot start. A deferral restarts the maximum wait, because a
+     * rejected command would lose its place.
+     */
+    void waitFor(RejectionReason cause, Duration maxWait, long nowNanos) {
+        reason = cause;
+        if (isDeferral(cause)) {
             delayedUntilNanos = nowNanos;
         }
         rejectIfLate(maxWait, nowNanos);
+    }
+
+    private boolean isDeferral(RejectionReason cause) {
+        return cause == RejectionReason.LOG_ENTRY_FULL && isDeferrable(command);
     }
 
     boolean isWaiting() {

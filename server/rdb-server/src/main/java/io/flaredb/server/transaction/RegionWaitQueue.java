@@ -31,6 +31,12 @@ final class RegionWaitQueue {
     private static final Duration CHECK_INTERVAL = Duration.ofMillis(10);
 
     /**
+     * Further deferred commands are rejected, and retried by their clients. They would otherwise
+     * fill their clients' streams, and lengthen the rounds until a rejection arrives too late.
+     */
+    static final int MAX_DEFERRED = 256;
+
+    /**
      * A read that waits to reserve its keys.
      *
      * @param keys the footprint, indexed
@@ -216,9 +222,17 @@ final class RegionWaitQueue {
                 waiters.stream()
                         .anyMatch(each -> each.deferred && each.running && !each.result.isDone());
         LockSet ahead = new LockSet();
+        int deferredCount = 0;
         for (LockWaiter<?> waiter : waiters) {
             if (!waiter.isPrepare()) {
-                advance(waiter, isInRound && LockWaiter.isDeferrable(waiter.command), nowNanos);
+                boolean awaitsRound = isInRound && LockWaiter.isDeferrable(waiter.command);
+                if ((awaitsRound || waiter.deferred)
+                        && !waiter.result.isDone()
+                        && ++deferredCount > MAX_DEFERRED
+                        && waiter.isWaiting()) {
+                    waiter.reject(RejectionReason.LOG_ENTRY_FULL);
+                }
+                advance(waiter, awaitsRound, nowNanos);
                 if (!waiter.result.isDone() && !waiter.delayedByReservation) {
                     ahead.add(waiter.footprint);
                 }
@@ -260,7 +274,16 @@ final class RegionWaitQueue {
         }
         if (thread.isShutdown()) {
             waiter.reject(RejectionReason.SHUTTING_DOWN);
-        } else if (!isBehindAnother && waiter.isDue(nowNanos) && !table.blocks(waiter.footprint)) {
+        } else if (table.blocks(waiter.footprint)) {
+            waiter.waitFor(RejectionReason.KEY_LOCKED, maxWait, nowNanos);
+        } else if (isBehindAnother) {
+            waiter.waitFor(
+                    waiter.isPrepare()
+                            ? RejectionReason.KEY_RESERVED
+                            : RejectionReason.LOG_ENTRY_FULL,
+                    maxWait,
+                    nowNanos);
+        } else if (waiter.isDue(nowNanos)) {
             waiter.start(nowNanos)
                     .whenComplete((response, failure) -> {
                         if (failure == null) {
@@ -293,7 +316,11 @@ final class RegionWaitQueue {
             waiting.granted().completeExceptionally(ended);
             return;
         }
-        if (thread.isShutdown() || nowNanos - read.startNanos() > read.maxWaitNanos()) {
+        if (thread.isShutdown()) {
+            waiting.granted()
+                    .completeExceptionally(
+                            RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN));
+        } else if (nowNanos - read.startNanos() > read.maxWaitNanos()) {
             waiting.granted()
                     .completeExceptionally(RegionErrors.serverIsBusy(RejectionReason.KEY_RESERVED));
         } else if (!reservations.excludes(

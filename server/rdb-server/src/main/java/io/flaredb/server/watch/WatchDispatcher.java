@@ -4,6 +4,7 @@ import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -16,6 +17,7 @@ import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
+import io.flaredb.server.request.RequestFailure;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -359,8 +361,14 @@ final class WatchDispatcher {
             if (error == null) {
                 syncPosition = pages.appliedEnd(region.peer());
                 region.whenDispatched(syncPosition, this::schedule);
+                return;
+            }
+            RegionError rejection = RequestFailure.regionErrorOf(error);
+            if (rejection != null) {
+                redirect(new RegionException(rejection));
             } else {
-                redirect(RegionErrors.serverIsBusy(RejectionReason.KEY_LOCKED));
+                failure = error;
+                schedule();
             }
         }
 

@@ -5,7 +5,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
@@ -178,9 +177,9 @@ public final class WatchHandler implements AutoCloseable {
                 marking.computeIfAbsent(peer, _ -> peer.propose(new RaftCommand.MarkWatched()));
         return proposal.handle((_, failure) -> {
             marking.remove(peer, proposal);
-            if (failure != null) { // the entry is idempotent, so its outcome does not matter
-                peer.checkIsLeader();
-                throw RegionErrors.serverIsBusy(RejectionReason.LEADER_TRANSFER);
+            if (failure != null) {
+                peer.checkIsLeader(); // the entry is idempotent, so the next leader can repeat it
+                throw RegionErrors.of(peer, failure);
             }
             return peer;
         });

@@ -73,7 +73,9 @@ class LaggingDescriptorTest {
         assertThatThrownBy(() -> resultOf(changes.addPeer(leader, VOTER.getStoreId())))
                 .isInstanceOfSatisfying(
                         RegionException.class,
-                        e -> assertThat(e.error().hasServerIsBusy()).isTrue());
+                        e ->
+                                assertThat(e.error().getServerIsBusy().getMessage())
+                                        .contains("has not committed its current replicas"));
         assertThat(admin.created).isEmpty();
         leader.proposer().resume();
     }

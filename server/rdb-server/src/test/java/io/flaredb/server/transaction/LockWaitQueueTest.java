@@ -310,13 +310,21 @@ class LockWaitQueueTest {
     /** Adds each attempt to {@code attempts}, where the test decides its outcome. */
     private CompletableFuture<Boolean> changeExpiry(
             LockWaitQueue queue, String key, Queue<CompletableFuture<Boolean>> attempts) {
+        return changeExpiry(queue, key, null, attempts);
+    }
+
+    private CompletableFuture<Boolean> changeExpiry(
+            LockWaitQueue queue,
+            String key,
+            @Nullable Duration timeout,
+            Queue<CompletableFuture<Boolean>> attempts) {
         return afterPass(
                 queue.write(
                         table,
                         new Command.CasExpire(Bytes.utf8(key), ExpiryChange.CLEAR),
                         WaitPolicy.DEFAULT,
                         "",
-                        null,
+                        timeout,
                         () -> {
                             CompletableFuture<Boolean> attempt = new CompletableFuture<>();
                             started.add(key);
@@ -361,7 +369,92 @@ class LockWaitQueueTest {
         table.add(new PreparedPart(holder, List.of(0L), Footprint.of(holder)));
         defer(attempts.remove());
         nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
-        assertThatThrownBy(change::join).hasCauseInstanceOf(BlockedException.class);
+        assertThatThrownBy(change::join).hasMessageEndingWith("[key_locked]");
+    }
+
+    @Test
+    void expiryChangeWaitsBehindDeferredOnesUntilItsCallersTimeout() {
+        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        changeExpiry(queue, "old", attempts);
+        defer(attempts.remove());
+        defer(attempts.remove());
+        var patient = changeExpiry(queue, "patient", attempts);
+        var hurried = changeExpiry(queue, "hurried", Duration.ofSeconds(5), attempts);
+
+        nowNanos.addAndGet(Duration.ofSeconds(5).toNanos());
+
+        assertThatThrownBy(hurried::join).hasMessageEndingWith("[log_entry_full]");
+        afterPass(attempts.remove().complete(true));
+        attempts.remove().complete(true);
+        assertThat(patient.join()).isTrue();
+    }
+
+    @Test
+    void expiryChangesBeyondTheLimitOfDeferredOnesAreRejectedAtOnce() {
+        LockWaitQueue queue = queue(64 << 20, FOREVER);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        changeExpiry(queue, "old", attempts);
+        defer(attempts.remove());
+        defer(attempts.remove());
+
+        var changes =
+                Stream.generate(() -> changeExpiry(queue, "new", attempts))
+                        .limit(RegionWaitQueue.MAX_DEFERRED)
+                        .toList();
+
+        assertThat(changes)
+                .filteredOn(CompletableFuture::isDone)
+                .containsExactly(changes.getLast());
+        assertThatThrownBy(changes.getLast()::join).hasMessageEndingWith("[log_entry_full]");
+    }
+
+    @Test
+    void expiryChangeThatARestoreBlocksIsRejectedAfterTheMaximumWait() {
+        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        var change = changeExpiry(queue, "a", attempts);
+        var restoring = new BlockedException(RejectionReason.RESTORE);
+        afterPass(attempts.remove().completeExceptionally(restoring));
+
+        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        afterPass(attempts.remove().completeExceptionally(restoring));
+
+        assertThat(change).isDone();
+        assertThatThrownBy(change::join).hasMessageEndingWith("[restore]");
+    }
+
+    @Test
+    void transactionBehindAWaitingWriteIsNotToldOfALock() {
+        release();
+        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        changeExpiry(queue, KEY.utf8(), attempts);
+        defer(attempts.remove());
+        var transaction =
+                afterPass(
+                        queue.write(
+                                table,
+                                reader(),
+                                WaitPolicy.DEFAULT,
+                                "",
+                                null,
+                                CompletableFuture<Boolean>::new));
+
+        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+
+        assertThatThrownBy(transaction::join).hasMessageEndingWith("[key_reserved]");
+    }
+
+    @Test
+    void readThatWaitsForAReservationLearnsOfAShutdown() {
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "", transaction(1), KEY);
+        var waiting = reserve(queue, "", transaction(2), KEY);
+
+        thread.shutdown();
+
+        assertThatThrownBy(waiting::join).hasMessageEndingWith("[shutting_down]");
     }
 
     @Test

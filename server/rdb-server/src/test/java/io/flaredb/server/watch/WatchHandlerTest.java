@@ -13,7 +13,9 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.kv.RegionEvent;
@@ -29,6 +31,7 @@ import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
@@ -559,6 +562,25 @@ class WatchHandlerTest {
 
         long entries = node.engine().replicas().readHistory(KeyRange.ALL, false, Stream::count);
         assertThat(entries).isZero();
+    }
+
+    @Test
+    void firstWatchOfARegionReportsWhyTheRegionCouldNotBeMarked() {
+        start(LIMITS);
+        RegionPeer region = region(node);
+        var hold = region.proposer().barrier().newHold();
+        hold.pauseWrites();
+        RecordingWatch watch = watch(all());
+        RaftCommand freeze =
+                new RaftCommand.Merge(
+                        RaftCommand.Merge.Step.FREEZE,
+                        new MergeSource(region.id(), region.epochVersion(), 0));
+
+        region.group().propose(RaftCommandCodec.encode(freeze), freeze).join();
+        hold.end();
+
+        assertThat(watch.next().getRegionError().getServerIsBusy().getMessage())
+                .endsWith("is being merged [range_change]");
     }
 
     @Test

@@ -177,9 +177,9 @@ abstract class RaftContract extends RaftContractSteps {
 
         assertThat(group(1).voters()).isEqualTo(members(1, 2).voters());
         assertThat(group(1).members()).isEqualTo(RaftConfiguration.UNKNOWN);
-        assertFails(group(1).removePeer(peer(3)), GroupBusyException.class);
-        assertFails(group(1).addPeer(peer(4)), GroupBusyException.class);
-        assertFails(group(1).transferLeadership(peer(2)), GroupBusyException.class);
+        assertBusy(group(1).removePeer(peer(3)), RejectionReason.CONFLICTING_CHANGE);
+        assertBusy(group(1).addPeer(peer(4)), RejectionReason.CONFLICTING_CHANGE);
+        assertBusy(group(1).transferLeadership(peer(2)), RejectionReason.CONFLICTING_CHANGE);
         driver.setTimeoutsEnabled(1, true);
         assertFails(removal, RaftOutcomeUnknownException.class);
     }

@@ -380,7 +380,8 @@ final class SimulatedLeader {
 
     private void checkNotChanging() {
         if (change != null) {
-            throw new GroupBusyException("the configuration is changing");
+            throw new GroupBusyException(
+                    "the configuration is changing", RejectionReason.CONFLICTING_CHANGE);
         }
     }
 
