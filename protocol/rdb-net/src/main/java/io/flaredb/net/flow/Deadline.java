@@ -12,6 +12,7 @@ public final class Deadline {
     private final Duration timeout;
     private final @Nullable BooleanSupplier cancelled;
     private final LongSupplier minAttemptNanos;
+    private final @Nullable LongSupplier restartNanos;
 
     private Deadline(
             Duration timeout, @Nullable BooleanSupplier cancelled, LongSupplier minAttemptNanos) {
@@ -19,6 +20,15 @@ public final class Deadline {
         this.atNanos = System.nanoTime() + timeout.toNanos();
         this.timeout = timeout;
         this.cancelled = cancelled;
+        this.restartNanos = null;
+    }
+
+    private Deadline(Deadline original, LongSupplier restartNanos) {
+        this.minAttemptNanos = original.minAttemptNanos;
+        this.atNanos = original.atNanos;
+        this.timeout = original.timeout;
+        this.cancelled = original.cancelled;
+        this.restartNanos = restartNanos;
     }
 
     /** Returns a deadline that expires {@code timeout} from now. */
@@ -38,7 +48,13 @@ public final class Deadline {
 
     /** Returns the remaining time, which is zero or negative once the deadline has expired. */
     public long remainingNanos() {
-        return isCancelled() ? 0 : atNanos - System.nanoTime();
+        if (isCancelled()) {
+            return 0;
+        }
+        long now = System.nanoTime();
+        return restartNanos == null
+                ? atNanos - now
+                : Math.max(atNanos - now, timeout.toNanos() - (now - restartNanos.getAsLong()));
     }
 
     /** Returns whether the deadline can expire early. */
@@ -57,6 +73,16 @@ public final class Deadline {
     /** Returns a new deadline with the same timeout, starting now. */
     public Deadline renewed() {
         return new Deadline(timeout, cancelled, minAttemptNanos);
+    }
+
+    /**
+     * Returns a deadline whose timeout starts again at a time that can advance. It is never earlier
+     * than this one.
+     *
+     * @param nanoTime must be thread-safe and must not block
+     */
+    public Deadline restartingAt(LongSupplier nanoTime) {
+        return new Deadline(this, nanoTime);
     }
 
     /** Returns this deadline, or one that expires after the limit if that is earlier. */

@@ -93,7 +93,7 @@ final class ClientResources implements AutoCloseable {
                 () -> backend.coordinationTimeout(options.timeout());
         this.renewer =
                 new LeaseRenewer(
-                        new KeepAliveSender(kv, options, coordinationTimeout),
+                        new KeepAliveSender(backend.renewalKv(), options, coordinationTimeout),
                         leaseTimer::after,
                         System::nanoTime,
                         leaseLossCallbacks,

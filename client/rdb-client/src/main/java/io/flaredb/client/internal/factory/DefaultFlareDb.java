@@ -108,7 +108,7 @@ public final class DefaultFlareDb implements FlareDb {
                     new ClientResources(
                             backend.apply(timer),
                             timer,
-                            timers.apply("flaredb-lease-timer"),
+                            timers.apply(ClientThreads.LEASE_TIMER),
                             options,
                             deadlines),
                     options,

@@ -8,11 +8,11 @@ import io.flaredb.client.recipe.CacheListener;
 import io.flaredb.net.flow.Futures;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
-import java.util.SequencedMap;
+import java.util.SequencedSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
@@ -32,6 +32,9 @@ final class CacheNotifier {
     private record Subscriber(
             CacheListener listener, ApplicationCode application, ChangeBacklog backlog) {}
 
+    /** A call of {@link #flush} that waits for the changes up to a sequence number. */
+    private record Flush(long sequence, CompletableFuture<Void> done) {}
+
     private final Bytes prefix;
     private final Executor listenerThreads;
 
@@ -42,9 +45,9 @@ final class CacheNotifier {
     @GuardedBy("this")
     private final Queue<Runnable> failureReports = new ArrayDeque<>();
 
-    /** The futures of {@link #flush} and the last change that each awaits, oldest first. */
+    /** Oldest first. Has at most one entry per operation in flight. */
     @GuardedBy("this")
-    private final SequencedMap<CompletableFuture<Void>, Long> flushes = new LinkedHashMap<>();
+    private final SequencedSet<Flush> flushes = new LinkedHashSet<>();
 
     @GuardedBy("this")
     private long lastSequence;
@@ -117,19 +120,19 @@ final class CacheNotifier {
         if (!running) {
             return CompletableFuture.completedFuture(null);
         }
-        CompletableFuture<Void> flushed = new CompletableFuture<>();
-        flushes.put(flushed, lastSequence);
-        flushed.whenComplete((_, _) -> forget(flushed));
-        return flushed;
+        var flush = new Flush(lastSequence, new CompletableFuture<>());
+        flushes.add(flush);
+        flush.done.whenComplete((_, _) -> forget(flush));
+        return flush.done;
     }
 
-    private synchronized void forget(CompletableFuture<Void> flushed) {
-        flushes.remove(flushed);
+    private synchronized void forget(Flush flush) {
+        flushes.remove(flush);
     }
 
     /** Discards the queued changes, and fails all flushes. */
     void stop(Throwable cause, boolean reportToListeners) {
-        List<CompletableFuture<Void>> waiting;
+        List<Flush> waiting;
         synchronized (this) {
             stopCause = cause;
             if (reportToListeners) {
@@ -138,9 +141,9 @@ final class CacheNotifier {
                 }
             }
             subscribers.clear();
-            waiting = List.copyOf(flushes.keySet());
+            waiting = List.copyOf(flushes);
         }
-        waiting.forEach(flushed -> flushed.completeExceptionally(cause));
+        waiting.forEach(flush -> flush.done.completeExceptionally(cause));
         if (reportToListeners) {
             start();
         }
@@ -181,8 +184,8 @@ final class CacheNotifier {
                 sequence = each.backlog.nextSequence();
             }
         }
-        if (stopCause == null && !flushes.isEmpty() && flushes.firstEntry().getValue() < sequence) {
-            CompletableFuture<Void> flushed = flushes.pollFirstEntry().getKey();
+        if (stopCause == null && !flushes.isEmpty() && flushes.getFirst().sequence < sequence) {
+            CompletableFuture<Void> flushed = flushes.removeFirst().done;
             return () -> flushed.complete(null);
         }
         if (oldest != null) {

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.VersionedValue;
 import java.util.ArrayDeque;
 import java.util.LinkedHashMap;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.SequencedMap;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +27,7 @@ final class ChangeBacklog {
      */
     record Notification(long sequence, Bytes key, boolean existed, @Nullable VersionedValue entry) {
         private long sizeBytes() {
-            return RangeMirror.ENTRY_OVERHEAD_BYTES
+            return (long) RangeMirror.ENTRY_OVERHEAD_BYTES
                     + key.size()
                     + (entry == null ? 0 : entry.value().size());
         }
@@ -66,7 +67,7 @@ final class ChangeBacklog {
                         next,
                         (first, last) ->
                                 new Notification(first.sequence, key, first.existed, last.entry));
-        if (merged.cancelsOut() && !key.equals(lastCancelled)) {
+        if (merged.cancelsOut() && !Objects.equals(key, lastCancelled)) {
             if (lastCancelled != null) {
                 coalesced.computeIfPresent(
                         lastCancelled, (_, earlier) -> earlier.cancelsOut() ? null : earlier);

@@ -26,6 +26,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -33,6 +34,8 @@ import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The backend for a cluster that is reached over gRPC through its placement driver. Thread-safe.
@@ -41,6 +44,12 @@ public final class RemoteBackend implements Backend {
     private static final int OVERLOAD_FACTOR = 4;
     private static final Duration MAX_OVERLOAD_TIMEOUT =
             FlareDbOptions.defaults().timeout().multipliedBy(OVERLOAD_FACTOR);
+
+    /** The unary calls of one method that may be in flight to a store. */
+    private static final int MAX_CALLS = 512;
+
+    /** Lower, because these calls share their connection with renewals. */
+    private static final int MAX_COORDINATION_CALLS = 128;
 
     private final ClientThreads threads;
     private final ChannelPool channels;
@@ -70,9 +79,13 @@ public final class RemoteBackend implements Backend {
     /** The failures of other requests must not lengthen the backoff of a renewal. */
     private final RetryLoop renewalRetry;
 
+    /** The timeouts and retries of a burst of other requests must not delay those of a renewal. */
+    private final Timer coordinationTimer;
+
     private final PlacementClient placement;
     private final RemoteKvSender kv;
     private final RemoteKvSender coordinationKv;
+    private final RemoteKvSender renewalKv;
     private final WatchTransport watches;
     private final WatchTransport lockWatches;
     private final TimestampStream timestamps;
@@ -101,11 +114,19 @@ public final class RemoteBackend implements Backend {
         this.coordinationChannels = threads.newCoordinationPool(identity);
         this.probeChannels = threads.newProbePool(identity);
         this.retry = new RetryLoop(timer, metrics, threads::tryAcquireRetry);
-        this.renewalRetry = new RetryLoop(timer, metrics, threads::tryAcquireCoordinationRetry);
+        this.coordinationTimer = threads.newTimer(ClientThreads.LEASE_TIMER);
+        this.renewalRetry =
+                new RetryLoop(coordinationTimer, metrics, threads::tryAcquireCoordinationRetry);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth(System::nanoTime);
         RegionLocator locator = new RegionLocator(placement, health);
-        StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
+        StoreRpcClient stores =
+                new StoreRpcClient(
+                        channels,
+                        locator,
+                        health,
+                        timer,
+                        burstLimit(identity, new CallLimiter(MAX_CALLS, timer), null));
         RegionRequestSender regions =
                 new RegionRequestSender(locator, stores, retry, /* staleReads= */ false);
         this.kv = new RemoteKvSender(regions, new IdempotentWriter(regions), null);
@@ -115,24 +136,31 @@ public final class RemoteBackend implements Backend {
                 new RemoteWatchTransport(
                         watchChannels,
                         locator,
-                        new StoreRpcClient(watchChannels, locator, health, timer),
+                        new StoreRpcClient(watchChannels, locator, health, timer, null),
                         retry,
                         timer);
-        StoreRpcClient coordinationStores =
-                new StoreRpcClient(coordinationChannels, locator, health, timer);
-        RegionRequestSender coordinationRegions =
-                new RegionRequestSender(
-                        locator, coordinationStores, renewalRetry, /* staleReads= */ false);
-
-        this.coordinationKv =
-                new RemoteKvSender(
-                        coordinationRegions,
-                        new IdempotentWriter(coordinationRegions, retry, kv.writer().sessions()),
-                        null);
+        // A burst of other requests can make a healthy leader suspect.
+        StoreHealth coordinationHealth = new StoreHealth(System::nanoTime);
+        RegionLocator coordinationLocator = locator.fork(coordinationHealth);
+        CallLimiter limiter = new CallLimiter(MAX_COORDINATION_CALLS, coordinationTimer);
+        Function<KvMethod<?, ?>, StoreRpcClient> storesExempting =
+                exempt ->
+                        new StoreRpcClient(
+                                coordinationChannels,
+                                coordinationLocator,
+                                coordinationHealth,
+                                coordinationTimer,
+                                burstLimit(identity, limiter, exempt));
+        StoreRpcClient coordinationStores = storesExempting.apply(KvMethod.CAS_GET_VERSION);
+        this.coordinationKv = coordinationSender(coordinationStores);
+        this.renewalKv = coordinationSender(storesExempting.apply(KvMethod.LEASE_KEEP_ALIVE));
         this.lockWatches =
                 new RemoteWatchTransport(
-                        coordinationChannels, locator, coordinationStores, retry, timer);
-
+                        coordinationChannels,
+                        coordinationLocator,
+                        coordinationStores,
+                        retry,
+                        timer);
         this.timestamps = new TimestampStream(placement, timer);
         RelaySelector.install(
                 new RelaySelector.Pools(
@@ -146,6 +174,20 @@ public final class RemoteBackend implements Backend {
                 metrics,
                 timer);
         identity.poll(timer);
+    }
+
+    /** Returns null for a store, because two stores could otherwise wait for each other. */
+    private static StoreRpcClient.@Nullable BurstLimit burstLimit(
+            ClientIdentity identity, CallLimiter limiter, @Nullable KvMethod<?, ?> exempt) {
+        return identity.isStore() ? null : new StoreRpcClient.BurstLimit(limiter, exempt);
+    }
+
+    private RemoteKvSender coordinationSender(StoreRpcClient stores) {
+        var regions =
+                new RegionRequestSender(
+                        stores.locator(), stores, renewalRetry, /* staleReads= */ false);
+        return new RemoteKvSender(
+                regions, new IdempotentWriter(regions, retry, kv.writer().sessions()), null);
     }
 
     private static List<HostAndPort> parseEndpoints(String endpoints) {
@@ -164,6 +206,11 @@ public final class RemoteBackend implements Backend {
     @Override
     public KvSender coordinationKv() {
         return coordinationKv;
+    }
+
+    @Override
+    public KvSender renewalKv() {
+        return renewalKv;
     }
 
     @Override
@@ -278,6 +325,7 @@ public final class RemoteBackend implements Backend {
         pdChannels.close();
         coordinationChannels.close();
         channels.close();
+        coordinationTimer.close();
         threads.close();
     }
 }

@@ -29,9 +29,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Opens {@code WatchRegion} streams over gRPC, and detects streams that have died. Thread-safe. */
+/**
+ * Opens {@code WatchRegion} streams over gRPC, and detects streams that have died. Thread-safe.
+ *
+ * <p>A {@link CallLimiter} spreads a burst of new or reconnecting watches. The wait does not count
+ * against the timeout of a watch while the store keeps accepting earlier ones.
+ */
 final class RemoteWatchTransport implements WatchTransport {
 
     /** A stream that misses three progress responses is dead. */
@@ -53,6 +59,9 @@ final class RemoteWatchTransport implements WatchTransport {
 
     private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(2);
 
+    /** Applies to each store. */
+    private static final int MAX_OPENING_STREAMS = 128;
+
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
             new StoreMethod<>(FlareWatchGrpc.getWatchRegionMethod(), StoreMethod.Effect.NONE);
 
@@ -61,6 +70,9 @@ final class RemoteWatchTransport implements WatchTransport {
     private final StoreRpcClient stores;
     private final RetryLoop retry;
     private final Timer timer;
+    private final CallLimiter limiter;
+
+    private volatile long lastOpenedNanos = System.nanoTime();
 
     // The open streams, by the address of their store.
     private final SetMultimap<HostAndPort, OpenStream> frequent = newStreamMap();
@@ -77,6 +89,7 @@ final class RemoteWatchTransport implements WatchTransport {
         this.stores = stores;
         this.retry = retry;
         this.timer = timer;
+        this.limiter = new CallLimiter(MAX_OPENING_STREAMS, timer);
     }
 
     private static SetMultimap<HostAndPort, OpenStream> newStreamMap() {
@@ -86,15 +99,50 @@ final class RemoteWatchTransport implements WatchTransport {
     @Override
     public CompletableFuture<RegionStream> open(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
-        RetryState state = new RetryState(deadline);
+        // The watch may already have waited behind others for a setup thread.
+        QueueProgress queued = new QueueProgress(lastOpenedNanos);
+        Deadline extended = deadline.restartingAt(queued);
+        RetryState state = new RetryState(extended);
         return retry.run(
-                deadline,
+                extended,
                 () ->
-                        locator.find(key, deadline)
-                                .thenCompose(route -> attempt(route, request.apply(route), state))
+                        locator.find(key, extended)
+                                .thenCompose(route -> attemptLimited(route, request, state, queued))
                                 .exceptionally(error -> {
-                                    throw withBackoff(Futures.unwrap(error), deadline);
+                                    throw withBackoff(Futures.unwrap(error), extended);
                                 }));
+    }
+
+    /** Supplies the last time at which a stream was opened while one watch was waiting for it. */
+    private static final class QueueProgress implements LongSupplier {
+        private long earlierNanos;
+        private CallLimiter.@Nullable Ticket current;
+
+        QueueProgress(long nanoTime) {
+            this.earlierNanos = nanoTime;
+        }
+
+        synchronized void add(CallLimiter.Ticket ticket) {
+            earlierNanos = getAsLong();
+            current = ticket;
+        }
+
+        @Override
+        public synchronized long getAsLong() {
+            return current == null ? earlierNanos : current.progressNanos().orElse(earlierNanos);
+        }
+    }
+
+    private CompletableFuture<RegionStream> attemptLimited(
+            Route route,
+            Function<RegionRef, WatchRegionRequest> request,
+            RetryState state,
+            QueueProgress queued) {
+        CallLimiter.Ticket ticket = limiter.newTicket(route.address(), WATCH_REGION.descriptor());
+        queued.add(ticket);
+        return stores.admit(ticket, route, state)
+                .thenCompose(_ -> attempt(route, request.apply(route), state))
+                .whenComplete((stream, error) -> ticket.release(error == null));
     }
 
     private static RuntimeException withBackoff(Throwable error, Deadline deadline) {
@@ -148,7 +196,9 @@ final class RemoteWatchTransport implements WatchTransport {
                 call.cancel(Status.CANCELLED);
                 throw stores.handleRegionError(route, response.getRegionError(), state);
             }
-            OpenStream stream = new OpenStream(route, call, response, state.deadline(), isFrequent);
+            OpenStream stream =
+                    new OpenStream(route, call, response, state.deadline().renewed(), isFrequent);
+            lastOpenedNanos = System.nanoTime();
             stream.siblings().add(stream);
             stream.checkLiveness();
             return stream;

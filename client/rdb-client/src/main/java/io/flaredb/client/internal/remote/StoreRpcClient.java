@@ -51,9 +51,23 @@ import org.jspecify.annotations.Nullable;
  * slow, another attempt starts, and the first response wins. The request ID makes this safe for
  * writes. A membership change or leadership transfer that may have been sent is never hedged and
  * waits until its deadline.
+ *
+ * @param burstLimit null if small unary calls never wait
  */
 record StoreRpcClient(
-        ChannelPool channels, RegionLocator locator, StoreHealth health, Timer timer) {
+        ChannelPool channels,
+        RegionLocator locator,
+        StoreHealth health,
+        Timer timer,
+        @Nullable BurstLimit burstLimit) {
+    /** Makes the small unary calls pass a limiter, except those of one method. */
+    record BurstLimit(CallLimiter limiter, @Nullable KvMethod<?, ?> exempt) {
+        boolean appliesTo(StoreMethod<?, ?> method) {
+            String name = method.descriptor().getFullMethodName();
+            return method.batching() == null
+                    && (exempt == null || !name.equals(exempt.descriptor().getFullMethodName()));
+        }
+    }
 
     /** The backoff of a request that had too little time left for the current latency. */
     private static final long LATE_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -107,6 +121,7 @@ record StoreRpcClient(
         // Set before the request is sent.
         private boolean canHedge; // whether time remains for another attempt
         private CongestionWindow.@Nullable Permit permit;
+        private CallLimiter.@Nullable Ticket ticket;
 
         /**
          * Creates an attempt.
@@ -135,7 +150,9 @@ record StoreRpcClient(
             int bytes = ((MessageLite) request).getSerializedSize(); // cached by protobuf
             if (bytes < CongestionWindow.MIN_REQUEST_BYTES
                     || request instanceof LeaseKeepAliveRequest) {
-                return send(bytes, remainingNanos);
+                return burstLimit == null || !burstLimit.appliesTo(method)
+                        ? send(bytes, remainingNanos)
+                        : sendLimited(burstLimit.limiter(), bytes);
             }
             long maxWaitNanos =
                     attemptTimeoutNanos / 10 * 9; // the last attempt needs time for its call
@@ -153,6 +170,14 @@ record StoreRpcClient(
                                                         && method.regionError().apply(response)
                                                                 == null));
                     });
+        }
+
+        private CompletableFuture<R> sendLimited(CallLimiter limiter, int bytes) {
+            CallLimiter.Ticket place = limiter.newTicket(route.address(), method.descriptor());
+            ticket = place;
+            return admit(place, route, state)
+                    .thenCompose(_ -> send(bytes, state.deadline().remainingNanos()))
+                    .whenComplete((response, error) -> place.release(error == null));
         }
 
         /**
@@ -274,6 +299,9 @@ record StoreRpcClient(
                 if (permit != null) {
                     permit.release();
                 }
+                if (ticket != null) {
+                    ticket.release(false);
+                }
             }
         }
 
@@ -310,6 +338,23 @@ record StoreRpcClient(
                     attemptTimeoutNanos,
                     state);
         }
+    }
+
+    /**
+     * Waits until an attempt may start. Fails with a {@link RetryableException} if the time has run
+     * out, or if earlier attempts have changed the route. The caller must release the ticket.
+     */
+    CompletableFuture<Void> admit(CallLimiter.Ticket ticket, Route route, RetryState state) {
+        CompletableFuture<Boolean> admission = ticket.await(state.deadline());
+        boolean waits = !admission.isDone();
+        return admission.thenAccept(isAdmitted -> {
+            if (!isAdmitted || state.deadline().isExpired()) {
+                throw retryable(route, "is busy with earlier requests", false, state);
+            }
+            if (waits && !route.isStaleRead() && locator.hasMoved(route)) {
+                throw retryable(route, "has not served earlier requests", true, state);
+            }
+        });
     }
 
     /**

@@ -51,12 +51,18 @@ public final class RegionLocator {
     private final StoreHealth health;
     private final StaleLeaderFilter leaderFilter = new StaleLeaderFilter();
     private final RegionCache cache = new RegionCache();
-    private final Map<Long, HostAndPort> stores = new ConcurrentHashMap<>();
+
+    /**
+     * Supplies the routes that are missing from the cache, or null if the placement driver does.
+     */
+    private final @Nullable RegionLocator source;
+
+    private final Map<Long, HostAndPort> stores;
 
     /**
      * The parse error by store ID, for addresses that were registered before they were validated.
      */
-    private final Map<Long, String> addressErrors = new ConcurrentHashMap<>();
+    private final Map<Long, String> addressErrors;
 
     private final AtomicInteger roundRobin = new AtomicInteger();
     private final AtomicLong refreshedNanos =
@@ -84,14 +90,46 @@ public final class RegionLocator {
     private volatile long refreshDelayNanos;
 
     public RegionLocator(PlacementClient placement, StoreHealth health) {
+        this(placement, health, null);
+    }
+
+    private RegionLocator(
+            PlacementClient placement, StoreHealth health, @Nullable RegionLocator source) {
         this.placement = placement;
         this.health = health;
+        this.source = source;
+        this.stores = source == null ? new ConcurrentHashMap<>() : source.stores;
+        this.addressErrors = source == null ? new ConcurrentHashMap<>() : source.addressErrors;
+    }
+
+    /**
+     * Returns a locator that copies each route from this one at its first use, and then tracks the
+     * leader by itself. The timeouts of this locator's requests therefore do not divert its
+     * requests.
+     */
+    public RegionLocator fork(StoreHealth ownHealth) {
+        return new RegionLocator(placement, ownHealth, this);
     }
 
     /** Returns the cached route for a key, or null if there is none. */
     public @Nullable Route cachedRoute(Bytes key) {
         Route route = cache.find(key);
+        if (route == null && source != null) {
+            Route known = source.cache.find(key);
+            route = known == null ? null : adopt(known);
+        }
         return route == null ? null : preferred(route);
+    }
+
+    private Route adopt(Route route) {
+        cache.put(route);
+        return route;
+    }
+
+    /** Returns whether requests for the region of a route now go to another store. */
+    public boolean hasMoved(Route route) {
+        Route current = cachedRoute(route.range().startInclusive());
+        return current != null && current.isSameAs(route) && current.storeId() != route.storeId();
     }
 
     /**
@@ -109,7 +147,12 @@ public final class RegionLocator {
      */
     public CompletableFuture<Route> find(Bytes key, Deadline deadline) {
         Route route = cachedRoute(key);
-        return route == null ? lookUp(key, deadline) : checkUsable(route);
+        if (route != null) {
+            return checkUsable(route);
+        }
+        return source == null
+                ? lookUp(key, deadline)
+                : source.find(key, deadline).thenApply(this::adopt);
     }
 
     /**
@@ -453,6 +496,9 @@ public final class RegionLocator {
     /** Evicts an incorrect route. */
     public void invalidate(Route route) {
         cache.remove(route);
+        if (source != null) {
+            source.invalidate(route);
+        }
     }
 
     /**

@@ -52,6 +52,14 @@ public interface Backend extends AutoCloseable {
     }
 
     /**
+     * Returns a sender for automatic renewals, which do not queue behind the requests of {@link
+     * #coordinationKv}.
+     */
+    default KvSender renewalKv() {
+        return coordinationKv();
+    }
+
+    /**
      * Returns the timeout for a renewal or a step of a lock. It is longer while the cluster
      * responds slowly, because the client would only repeat the request.
      */

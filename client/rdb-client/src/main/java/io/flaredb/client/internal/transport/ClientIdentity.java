@@ -119,6 +119,11 @@ public final class ClientIdentity {
         return credentials;
     }
 
+    /** Returns whether the client is a store, which forwards the requests of its own clients. */
+    public boolean isStore() {
+        return userAgent != null;
+    }
+
     @Nullable String userAgent() {
         return userAgent;
     }

@@ -18,6 +18,9 @@ import org.jspecify.annotations.Nullable;
  * reference is closed. Thread-safe.
  */
 public final class ClientThreads implements AutoCloseable {
+    /** The name of the timer thread for leases and locks. */
+    public static final String LEASE_TIMER = "flaredb-lease-timer";
+
     /**
      * A search opens up to nine connections, so those of many clients would overload the remaining
      * nodes.
