@@ -23,6 +23,12 @@ public record StorageOptions(long blockCacheBytes, long rowCacheBytes, long writ
      */
     private static final int MEMTABLE_DIVISOR = 2;
 
+    /**
+     * During a write stall, the write buffer's two tables and the encoded batch each reach twice
+     * the drain threshold.
+     */
+    private static final int PEAK_THRESHOLDS = 6;
+
     /** With memtables of this share of the disk, the reserve for flushes fits into a small disk. */
     private static final int MEMTABLES_PER_DISK = 64;
 
@@ -65,9 +71,13 @@ public record StorageOptions(long blockCacheBytes, long rowCacheBytes, long writ
         return new StorageOptions(4 * memtableBytes, 2 * memtableBytes, memtableBytes);
     }
 
-    /** Returns the size at which the write buffer is drained to RocksDB. */
+    /**
+     * Returns the size at which the write buffer is drained to RocksDB.
+     *
+     * @param heapBudgetBytes bounds the buffer's peak
+     */
     public long drainThresholdBytes(long heapBudgetBytes) {
-        return Math.min(writeBufferBytes / MEMTABLE_DIVISOR, heapBudgetBytes);
+        return Math.min(writeBufferBytes / MEMTABLE_DIVISOR, heapBudgetBytes / PEAK_THRESHOLDS);
     }
 
     private static void check(String key, long value, long min, long max) {

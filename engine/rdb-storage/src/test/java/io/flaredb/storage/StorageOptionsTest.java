@@ -7,9 +7,9 @@ import org.junit.jupiter.api.Test;
 
 final class StorageOptionsTest {
     @Test
-    void lowersDrainThresholdForSmallHeap() {
+    void lowersDrainThresholdSoThatAStalledBufferFitsItsBudget() {
         assertThat(StorageOptions.defaults().drainThresholdBytes(8L << 30)).isEqualTo(16 << 20);
-        assertThat(StorageOptions.defaults().drainThresholdBytes(4 << 20)).isEqualTo(4 << 20);
+        assertThat(StorageOptions.defaults().drainThresholdBytes(24 << 20)).isEqualTo(4 << 20);
     }
 
     @Test

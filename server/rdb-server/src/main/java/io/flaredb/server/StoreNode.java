@@ -54,7 +54,6 @@ import io.flaredb.server.traffic.RequestErrors;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
-import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.ProcessRole;
@@ -155,7 +154,7 @@ public final class StoreNode implements AutoCloseable {
         this.writeThrottle =
                 new WriteThrottle(
                         scheduler,
-                        () -> engine.statistic(RocksStatistic.LEVEL0_FILES),
+                        engine::compactionBacklog,
                         options.environment().newMetricGroup());
         this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);

@@ -1,5 +1,7 @@
 package io.flaredb.raft.log;
 
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.LogEntry;
 import java.lang.ref.WeakReference;
 import java.nio.ByteBuffer;
@@ -20,8 +22,12 @@ final class EntryCache {
      */
     private static final int MAX_ENTRIES = 8;
 
-    /** The limit is small because a store may host hundreds of groups. */
-    private static final long MAX_BYTES = 256 << 10;
+    /** A store's splits stop at this number of replicas. */
+    private static final int MAX_GROUPS = 1_024;
+
+    /** The data of a larger entry stays cached only until the next garbage collection. */
+    private static final long MAX_ENTRY_BYTES =
+            HeapBudget.ENTRY_CACHES.bytes() / MAX_GROUPS / MAX_ENTRIES;
 
     private final AtomicReferenceArray<@Nullable LogEntry> slots =
             new AtomicReferenceArray<>(MAX_ENTRIES);
@@ -36,18 +42,12 @@ final class EntryCache {
         this.log = log;
     }
 
-    /** Adds the next entry and evicts the oldest entries if the cache exceeds its limits. */
+    /** Adds the next entry, which replaces the oldest one. */
     void add(LogEntry entry) {
-        long index = entry.getId().getIndex();
-        slots.set(slot(index), entry.estimatedSize() > MAX_BYTES ? new LazyEntry(entry) : entry);
-        long bytes = 0;
-        for (long i = index; i > index - MAX_ENTRIES; i--) {
-            LogEntry cached = get(i);
-            bytes += cached == null ? 0 : cached.estimatedSize();
-            if (bytes > MAX_BYTES) {
-                slots.set(slot(i), null);
-            }
-        }
+        boolean isLarge =
+                entry.getType() == EntryType.ENTRY_TYPE_DATA
+                        && entry.estimatedSize() > MAX_ENTRY_BYTES;
+        slots.set(slot(entry.getId().getIndex()), isLarge ? new LazyEntry(entry) : entry);
     }
 
     /** Returns the entry at {@code index}, or null if it is not cached. */
@@ -63,21 +63,21 @@ final class EntryCache {
     }
 
     /**
-     * A placeholder for an entry that is too large to cache. Its data is read on demand, which is
-     * rare.
+     * A placeholder that refers to an entry weakly. That usually lasts until a slower follower has
+     * received the entry. Afterwards, the data is read on demand.
      */
     private final class LazyEntry extends LogEntry {
-        private volatile WeakReference<@Nullable LogEntry> loaded = new WeakReference<>(null);
+        private volatile WeakReference<@Nullable LogEntry> loaded;
 
         LazyEntry(LogEntry fullEntry) {
             super(fullEntry.getType());
             setId(fullEntry.getId());
+            loaded = new WeakReference<>(fullEntry);
         }
 
         @Override
         public ByteBuffer getData() {
             LogEntry fullEntry = loaded.get();
-            // Keep a weak reference, because a replicator requests the data several times.
             if (fullEntry == null) {
                 fullEntry = log.apply(getId().getIndex());
                 if (fullEntry == null || !fullEntry.getId().equals(getId())) {

@@ -89,7 +89,10 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private final ThreadPoolExecutor installPool;
 
     private final AppendEntriesHandler entries =
-            new AppendEntriesHandler(RaftScheduler::run, HeapBudget.UNAPPLIED_ENTRIES.bytes());
+            new AppendEntriesHandler(
+                    RaftScheduler::run,
+                    // Beyond the handler's limit, each replica may still fill an equal share of it.
+                    HeapBudget.UNAPPLIED_ENTRIES.bytes() / 2);
     private final BatchingExecutor logWrites = new BatchingExecutor();
     private final RpcProcessor<InstallSnapshotRequest> install;
     private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(votePool);

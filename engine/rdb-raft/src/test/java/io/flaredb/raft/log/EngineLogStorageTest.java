@@ -2,6 +2,7 @@ package io.flaredb.raft.log;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.testing.TestStore;
 import io.flaredb.shaded.jraft.conf.ConfigurationManager;
@@ -12,6 +13,8 @@ import io.flaredb.shaded.jraft.option.LogStorageOptions;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.testlog.TestSeed;
+import java.lang.ref.Reference;
+import java.lang.ref.WeakReference;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -22,6 +25,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class EngineLogStorageTest {
     private static final int LARGE_BYTES = 1 << 20;
@@ -91,25 +96,33 @@ class EngineLogStorageTest {
     }
 
     @Test
-    void doesNotCacheDataOfLargeEntries() {
+    void servesTheDataOfAnEntryFromCacheWhileItIsInMemory() {
         LogEntry large = entry(1, 5, LARGE_BYTES);
         assertThat(log.appendEntry(large)).isTrue();
-        assertThat(log.getEntry(1))
-                .isNotSameAs(large)
-                .extracting(LogEntry::getId, LogEntry::getData)
-                .containsExactly(large.getId(), large.getData());
+        engine.close();
+        assertThat(log.getEntry(1)).extracting(LogEntry::getData).isSameAs(large.getData());
+        Reference.reachabilityFence(large);
     }
 
-    @Test
-    void evictsOldestEntriesAboveSizeLimit() {
-        List<LogEntry> entries = new ArrayList<>();
-        for (int i = 1; i <= 8; i++) {
-            entries.add(entry(i, 5, LARGE_BYTES / 10));
-        }
-        assertThat(log.appendEntries(entries)).isEqualTo(8);
-        assertThat(log.getEntry(8)).isSameAs(entries.get(7));
-        assertThat(log.getEntry(7)).isSameAs(entries.get(6));
-        assertThat(log.getEntry(6)).isNotSameAs(entries.get(5));
+    /** A store has up to 1,024 such caches. */
+    @ParameterizedTest
+    @ValueSource(ints = {100 << 10, LARGE_BYTES})
+    void doesNotKeepTheDataOfAnEntryOnTheHeap(int bytes) {
+        Reference<ByteBuffer> data = appendAndForget(entry(1, 5, bytes));
+
+        await().until(() -> {
+            System.gc();
+            return data.refersTo(null);
+        });
+
+        assertThat(log.getEntry(1))
+                .extracting(LogEntry::getId, LogEntry::getData)
+                .containsExactly(new LogId(1, 5), ByteBuffer.allocate(bytes));
+    }
+
+    private Reference<ByteBuffer> appendAndForget(LogEntry entry) {
+        assertThat(log.appendEntry(entry)).isTrue();
+        return new WeakReference<>(entry.getData());
     }
 
     @Test

@@ -170,7 +170,8 @@ final class KvReader implements CasEvaluator.CommittedState {
         long returnedBytes = 0;
         long skippedBytes = 0;
         Bytes lastKey = null;
-        try (EntryCursor cursor = source.cursor(family, scan.range(), scan.reverse())) {
+        try (var _ = source.reserveScan(family);
+                EntryCursor cursor = source.cursor(family, scan.range(), scan.reverse())) {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
                 Bytes resumeKey = scan.reverse() ? lastKey : key;
@@ -217,7 +218,8 @@ final class KvReader implements CasEvaluator.CommittedState {
         }
         long count = 0;
         long skippedBytes = 0;
-        try (EntryCursor cursor = source.cursor(family, range, false)) {
+        try (var _ = source.reserveScan(family);
+                EntryCursor cursor = source.cursor(family, range, false)) {
             for (; cursor.next(); count++) {
                 if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
                     return new CountPage(count, Bytes.wrap(cursor.key()));

@@ -8,6 +8,7 @@ import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.rocks.EntryCursor;
 import io.flaredb.storage.rocks.EntrySnapshot;
+import io.flaredb.storage.rocks.LargeValueLimiter;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -100,6 +101,11 @@ public final class PinnedView extends AbstractKvView implements AutoCloseable {
         @Override
         public byte @Nullable [] get(ColumnFamily family, Bytes key) {
             return store.get(family, options, key.unsafeArray());
+        }
+
+        @Override
+        public LargeValueLimiter.Reservation reserveScan(ColumnFamily family) {
+            return store.largeValues().reserveScan(family);
         }
 
         @Override

@@ -104,7 +104,8 @@ public final class RangeEstimator {
         long bytes = 0;
         long keys = 0;
         long sampledBytes = 0;
-        try (ReadOptions uncached = new ReadOptions().setFillCache(false);
+        try (var _ = store.largeValues().reserveScan(family);
+                ReadOptions uncached = new ReadOptions().setFillCache(false);
                 RangeCursor cursor = new RangeCursor(store, family, range, uncached, false)) {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
@@ -238,7 +239,8 @@ public final class RangeEstimator {
         return rocks.use(store -> {
             NavigableSet<Bytes> keys = new TreeSet<>();
             for (ColumnFamily family : FAMILIES) {
-                try (RangeCursor cursor = store.cursor(family, range, reverse)) {
+                try (var _ = store.largeValues().reserveScan(family);
+                        RangeCursor cursor = store.cursor(family, range, reverse)) {
                     if (cursor.next()) {
                         keys.add(Bytes.wrap(cursor.key()));
                     }

@@ -458,6 +458,14 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         return rocks.use(database -> database.statistic(statistic));
     }
 
+    /**
+     * Returns the number of files on level 0, weighted by the size of their values so that writes
+     * stall at 64. Does not read the disk.
+     */
+    public long compactionBacklog() {
+        return rocks.use(RocksStore::compactionBacklog);
+    }
+
     /** Returns the current disk usage. */
     public StorageStats stats() {
         return rocks.use(database ->

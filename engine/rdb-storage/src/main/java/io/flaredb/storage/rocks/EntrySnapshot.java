@@ -12,4 +12,7 @@ public interface EntrySnapshot {
 
     /** Opens a cursor, which must be closed before this snapshot. */
     EntryCursor cursor(ColumnFamily family, KeyRange range, boolean reverse);
+
+    /** See {@link LargeValueLimiter#reserveScan}. */
+    LargeValueLimiter.Reservation reserveScan(ColumnFamily family);
 }

@@ -51,6 +51,11 @@ public final class MergedSnapshot implements EntrySnapshot, AutoCloseable {
     }
 
     @Override
+    public LargeValueLimiter.Reservation reserveScan(ColumnFamily family) {
+        return store.largeValues().reserveScan(family);
+    }
+
+    @Override
     public EntryCursor cursor(ColumnFamily family, KeyRange range, boolean reverse) {
         return new MergingCursor(
                 buffered.cursor(family, range, reverse),

@@ -20,6 +20,7 @@ public final class RangeCursor implements EntryCursor {
     private static final byte[] NO_BYTES = {};
 
     private final RocksStore store;
+    private final ColumnFamily family;
     private final boolean reverse;
     private final boolean empty;
     private final Slice start;
@@ -40,6 +41,7 @@ public final class RangeCursor implements EntryCursor {
             ReadOptions base,
             boolean reverse) {
         this.store = store;
+        this.family = family;
         this.reverse = reverse;
         this.empty = range.isEmpty();
         this.start = new Slice(range.startInclusive().unsafeArray());
@@ -99,12 +101,16 @@ public final class RangeCursor implements EntryCursor {
 
     @Override
     public byte[] value() {
-        return iterator.value();
+        byte[] value = iterator.value();
+        store.largeValues().observe(family, value.length);
+        return value;
     }
 
     @Override
     public int valueSize() {
-        return iterator.value(NO_BYTES);
+        int size = iterator.value(NO_BYTES);
+        store.largeValues().observe(family, size);
+        return size;
     }
 
     @Override

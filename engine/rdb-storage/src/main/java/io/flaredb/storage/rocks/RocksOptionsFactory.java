@@ -67,7 +67,7 @@ public final class RocksOptionsFactory implements AutoCloseable {
      * WriteStallRetry}), and a slowdown admits only writers that do. It would therefore block any
      * write above a few KiB like a full stop, and for longer.
      */
-    private static final int LEVEL_0_STOP_FILES = 64;
+    static final int LEVEL_0_STOP_FILES = 64;
 
     /** The stop threshold on a small or nearly full disk. */
     static final int MIN_LEVEL_0_STOP_FILES = 6;
@@ -87,6 +87,9 @@ public final class RocksOptionsFactory implements AutoCloseable {
     /** A compaction job is limited to the disk capacity divided by this number. */
     private static final int JOBS_PER_DISK = 16;
 
+    /** With smaller memtables, the levels and files do not shrink further. */
+    private static final long MIN_SCALING_MEMTABLE_BYTES = 4 * MIB;
+
     static {
         NativeLibrary.load();
     }
@@ -100,7 +103,18 @@ public final class RocksOptionsFactory implements AutoCloseable {
         blockCache = blockCache(options.blockCacheBytes());
         database = databaseOptions(options);
         family = familyOptions(options);
+        scaleLevelsToMemtable(family);
         limitCompactionJobs(family, diskBytes);
+    }
+
+    /**
+     * Keeps the proportions of RocksDB's default sizes to a memtable of 32 MiB. Otherwise each
+     * compaction of a few small files would rewrite up to 256 MiB, while level 0 grows.
+     */
+    private static void scaleLevelsToMemtable(ColumnFamilyOptions family) {
+        long memtableBytes = Math.max(MIN_SCALING_MEMTABLE_BYTES, family.writeBufferSize());
+        family.setMaxBytesForLevelBase(Math.min(family.maxBytesForLevelBase(), 8 * memtableBytes))
+                .setTargetFileSizeBase(Math.min(family.targetFileSizeBase(), 2 * memtableBytes));
     }
 
     /**

@@ -73,6 +73,8 @@ public final class RocksStore implements AutoCloseable {
     private final WriteStallRetry stallRetry;
     private final RowCache cache;
     private final WriteBuffer buffered;
+    private final LargeValueLimiter largeValues =
+            new LargeValueLimiter(this, HeapBudget.PINNED_BLOCKS.bytes());
     private final Map<ColumnFamily, ColumnFamilyHandle> handles = new ConcurrentHashMap<>();
 
     /** The range tombstones that {@link FamilyCompactor} has not seen. Guarded by itself. */
@@ -357,6 +359,7 @@ public final class RocksStore implements AutoCloseable {
      */
     public void writeWithoutWal(WriteSet writes) throws RocksDBException {
         WritePlan plan = plan(writes);
+        largeValues.awaitLevel0(plan.mutations());
         if (plan.tombstones().isEmpty() && WriteBuffer.accepts(plan.mutations())) {
             buffered.add(plan.mutations());
         } else {
@@ -582,13 +585,38 @@ public final class RocksStore implements AutoCloseable {
         }
     }
 
-    private long maxLevel0Files() throws RocksDBException {
-        long max = 0;
-        for (ColumnFamilyHandle handle : handles.values()) {
-            String files = rocks.getProperty(handle, "rocksdb.num-files-at-level0");
-            max = Math.max(max, Long.parseLong(files));
+    private long maxLevel0Files() {
+        return handles.keySet().stream().mapToLong(this::level0Files).max().orElse(0);
+    }
+
+    /** Returns the files on level 0, counting more for files that hold large values. */
+    public long compactionBacklog() {
+        return largeValues.scaleToStopThreshold(maxLevel0Files());
+    }
+
+    public LargeValueLimiter largeValues() {
+        return largeValues;
+    }
+
+    long level0Files(ColumnFamily family) {
+        return property(family, "rocksdb.num-files-at-level0");
+    }
+
+    long unflushedMemtables(ColumnFamily family) {
+        return property(family, "rocksdb.num-immutable-mem-table");
+    }
+
+    boolean isRunningJobs() {
+        return statistic(RocksStatistic.RUNNING_COMPACTIONS) > 0
+                || statistic(RocksStatistic.RUNNING_FLUSHES) > 0;
+    }
+
+    private long property(ColumnFamily family, String name) {
+        try {
+            return Long.parseLong(rocks.getProperty(handle(family), name));
+        } catch (RocksDBException e) {
+            throw RocksErrors.onRead(directory, e);
         }
-        return max;
     }
 
     /** Returns the sum of a numeric RocksDB property over all column families. */

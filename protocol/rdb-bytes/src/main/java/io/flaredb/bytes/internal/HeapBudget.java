@@ -9,11 +9,11 @@ import java.util.function.LongSupplier;
 /**
  * Divides the heap among the queues and caches of a store.
  *
- * <p>The shares total less than the heap. The three for messages are direct memory. Their minimums
- * hold a log entry or a response of the maximum size beside small ones. No user can add to a share.
- * The rest is for the state of regions and connections, for the garbage collector, and for the one
- * large request that a share admits beyond its size. A new share must therefore take its memory
- * from the others.
+ * <p>The shares {@linkplain #isOnHeap on the heap} total less than the heap, each at its peak. The
+ * minimums for messages hold a log entry or a response of the maximum size beside small ones. No
+ * user can add to a share. The rest is for the state of regions and connections, for the garbage
+ * collector, and for the one large request that a share admits beyond its size. A new share must
+ * therefore take its memory from the others.
  */
 public enum HeapBudget {
     /**
@@ -27,6 +27,9 @@ public enum HeapBudget {
 
     /** The gRPC messages that connections have not sent yet, in direct memory. */
     UNSENT_MESSAGES(3, 48, Integer.MAX_VALUE),
+
+    /** The RocksDB blocks that scans and compactions of large values pin, in native memory. */
+    PINNED_BLOCKS(4, 0, Integer.MAX_VALUE),
 
     /** The state and the headers of open gRPC calls. */
     OPEN_CALLS(8, 0, Integer.MAX_VALUE),
@@ -55,11 +58,11 @@ public enum HeapBudget {
     /** Log entries that followers have received but not applied. */
     UNAPPLIED_ENTRIES(16, 0, Integer.MAX_VALUE),
 
-    /**
-     * The drain threshold of the write buffer, which can grow to six times that during a write
-     * stall. A drain encodes up to twice the threshold into one array.
-     */
-    WRITE_BUFFER(64, 0, 256),
+    /** The newest log entries of all replicas. */
+    ENTRY_CACHES(128, 0, 256),
+
+    /** The write buffer at its peak, which it reaches during a write stall. */
+    WRITE_BUFFER(11, 0, 1_536),
 
     /** Reads that wait for a thread. */
     QUEUED_READS(64, 0, 64),
@@ -89,7 +92,7 @@ public enum HeapBudget {
     SESSION_CACHE(100, 0, 256),
 
     /** The nearest deadlines of keys and leases. */
-    EXPIRY_QUEUES(32, 0, 256),
+    EXPIRY_QUEUES(64, 0, 256),
 
     /** The index from leases to their keys. */
     ATTACHED_KEYS(64, 0, 128),
@@ -101,7 +104,10 @@ public enum HeapBudget {
     ETCD_LARGE_REQUESTS(8, 0, 1_024),
 
     /** The pages of the large responses that the etcd API is sending. */
-    ETCD_PAGES(16, 0, 512),
+    ETCD_PAGES(32, 0, 512),
+
+    /** The newest events of all watched etcd key spaces. */
+    ETCD_EVENT_CACHES(64, 0, 32),
 
     /** The requests that etcd watch streams have queued. */
     ETCD_WATCH_REQUESTS(64, 0, Integer.MAX_VALUE),
@@ -149,7 +155,9 @@ public enum HeapBudget {
      */
     public boolean isMetered() {
         return switch (this) {
-            case UNAPPLIED_ENTRIES,
+            case PINNED_BLOCKS,
+                    UNAPPLIED_ENTRIES,
+                    ENTRY_CACHES,
                     WRITE_BUFFER,
                     READ_PAGES,
                     HISTORY_CACHE,
@@ -157,6 +165,14 @@ public enum HeapBudget {
                     EXPIRY_QUEUES,
                     ATTACHED_KEYS ->
                     false;
+            default -> true;
+        };
+    }
+
+    /** Returns false for a share of direct or native memory, which only scales with the heap. */
+    boolean isOnHeap() {
+        return switch (this) {
+            case CLIENT_MESSAGES, PEER_MESSAGES, UNSENT_MESSAGES, PINNED_BLOCKS -> false;
             default -> true;
         };
     }

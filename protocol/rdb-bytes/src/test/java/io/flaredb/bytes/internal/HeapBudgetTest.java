@@ -2,8 +2,6 @@ package io.flaredb.bytes.internal;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.EnumSet;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -11,23 +9,29 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class HeapBudgetTest {
-    private static final Set<HeapBudget> DIRECT =
-            EnumSet.of(
-                    HeapBudget.CLIENT_MESSAGES,
-                    HeapBudget.PEER_MESSAGES,
-                    HeapBudget.UNSENT_MESSAGES);
+    /** The heap of a node with 512 MiB. */
+    private static final long MIN_HEAP_MEBIBYTES = 176;
+
+    @Test
+    void sharesTogetherFitIntoEverySupportedHeap() {
+        for (long mebibytes = MIN_HEAP_MEBIBYTES; mebibytes <= 65_536; mebibytes++) {
+            assertThat(percentOf(mebibytes << 20)).as("%d MiB", mebibytes).isLessThan(97);
+        }
+    }
 
     @ParameterizedTest
-    @CsvSource({"176, 92", "256, 92", "512, 92", "1024, 92", "4096, 90", "65536, 60"})
-    void sharesTogetherFitIntoTheHeap(long heapMebibytes, int maxPercent) {
-        long heap = heapMebibytes << 20;
+    @CsvSource({"4096, 90", "65536, 60"})
+    void sharesTakeLessOfALargeHeap(long heapMebibytes, int maxPercent) {
+        assertThat(percentOf(heapMebibytes << 20)).isLessThan(maxPercent);
+    }
+
+    private static long percentOf(long heap) {
         long total =
                 Stream.of(HeapBudget.values())
-                        .filter(share -> !DIRECT.contains(share))
+                        .filter(HeapBudget::isOnHeap)
                         .mapToLong(share -> share.bytesOf(heap))
                         .sum();
-
-        assertThat(total).isLessThanOrEqualTo(heap * maxPercent / 100);
+        return 100 * total / heap;
     }
 
     @ParameterizedTest

@@ -112,6 +112,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         long now = keySpace.scheduler().nanoTime();
         scheduler.resetStalled(EtcdWatchStream::reset);
         largeRevisions.resetStalled();
+        largeRevisions.retryBlocked();
         if (now - intervalStartNanos >= limits.progressInterval().toNanos()) {
             intervalStartNanos = now;
             List.copyOf(streams).forEach(stream -> stream.run(stream::endInterval));

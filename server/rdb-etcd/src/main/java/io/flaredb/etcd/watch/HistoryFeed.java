@@ -6,6 +6,7 @@ import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.watch.RangeIndex;
 import io.flaredb.server.watch.SharedPage;
 import java.util.LinkedHashSet;
@@ -35,7 +36,7 @@ final class HistoryFeed {
     private ChangePosition previousStart = cacheStart;
 
     private ChangePosition end = cacheStart;
-    private long cachedBytes;
+    private final MemoryBudget.Reservation cacheMemory;
     private long versionBase;
     private long readableRevision;
     private int watchersOfPrevious;
@@ -45,6 +46,7 @@ final class HistoryFeed {
     HistoryFeed(HistoryClient client, EtcdWatchLimits limits, Runnable onAdvance) {
         this.client = client;
         this.limits = limits;
+        this.cacheMemory = limits.eventCaches().newReservation("");
         this.onAdvance = onAdvance;
     }
 
@@ -88,11 +90,15 @@ final class HistoryFeed {
         watcherCount = watchers.size();
         index.remove(watcher.range(), watcher);
         watchersOfPrevious -= watcher.wantsPrevious() ? 1 : 0;
+        if (watchers.isEmpty()) {
+            restartAt(
+                    end); // frees the cache, also if the dispatcher closes before the poll returns
+        }
     }
 
     private void restartAt(ChangePosition position) {
         cache.clear();
-        cachedBytes = 0;
+        cacheMemory.close();
         cacheStart = position;
         previousStart = position;
         end = position;
@@ -129,6 +135,7 @@ final class HistoryFeed {
             watchers.forEach(watcher -> watcher.markPending(end, next));
             restartAt(next);
         }
+        evict(); // also without events, so that an idle key space yields to busy ones
         EventSlice.itemsOf(page).forEach(this::append);
         end = next;
         if (!withPrevious) {
@@ -139,14 +146,10 @@ final class HistoryFeed {
     }
 
     private void append(SharedPage.Item<ChangePosition, Event> cached) {
-        while (cachedBytes > limits.cacheBytes()) {
-            var oldest = cache.pollFirstEntry();
-            cachedBytes -= EventSlice.memoryOfItem(oldest.getValue());
-            cacheStart = oldest.getKey().next();
-        }
+        evict();
         ChangePosition position = cached.position();
         cache.put(position, cached);
-        cachedBytes += EventSlice.memoryOfItem(cached);
+        cacheMemory.add(EventSlice.memoryOfItem(cached));
         ChangePosition following = position.next();
         index.forEachContaining(
                 Objects.requireNonNull(cached.key()),
@@ -155,6 +158,17 @@ final class HistoryFeed {
                         watcher.markPending(position, following);
                     }
                 });
+    }
+
+    /** A cache keeps at most as much as the budget has free, which leaves room for other caches. */
+    private void evict() {
+        MemoryBudget budget = limits.eventCaches();
+        while (!cache.isEmpty()
+                && cacheMemory.sizeBytes() > budget.maxBytes() - budget.usedBytes()) {
+            var oldest = cache.pollFirstEntry();
+            cacheMemory.release(EventSlice.memoryOfItem(oldest.getValue()));
+            cacheStart = oldest.getKey().next();
+        }
     }
 
     /** Returns whether the cache has a watcher's pending events. */

@@ -4,12 +4,13 @@ import com.google.common.collect.Iterables;
 import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.server.watch.WatchResources;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.Map;
-import java.util.Objects;
 import java.util.SequencedMap;
 import java.util.SequencedSet;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -21,10 +22,19 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Streams collect concurrently while their total is within the limit. Then only the oldest
  * continues, so the total stays below twice the limit, and one stalled client blocks no other.
+ *
+ * <p>A revision is on the heap only until it is sent, and shares {@link EtcdMemory#LARGE_REQUESTS}
+ * with reads. If that budget is full, the oldest stream starts again later. It keeps its
+ * reservation meanwhile, so that further reads cannot starve it.
  */
 final class LargeRevisionMemory {
     /** A client gets another stall timeout for each part of this size. */
     private static final long BYTES_PER_STALL_TIMEOUT = 4 << 20;
+
+    private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+
+    /** A blocked stream may no longer need its reservation, for example after a cancellation. */
+    private static final long UNUSED_RESERVATION_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     /** The total of all key spaces. */
     private static final AtomicLong PROCESS_BYTES = new AtomicLong();
@@ -39,7 +49,13 @@ final class LargeRevisionMemory {
     private final SequencedMap<EtcdWatchStream, Long> sizes = new LinkedHashMap<>();
     private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new LinkedHashMap<>();
     private final SequencedSet<EtcdWatchStream> waiting = new LinkedHashSet<>();
-    private final MemoryBudget.Reservation total = EtcdMemory.LARGE_REQUESTS.newReservation("");
+    private final Map<EtcdWatchStream, MemoryBudget.Reservation> collected = new HashMap<>();
+    private long totalBytes;
+
+    /** The stream that has found the heap budget full, and has not collected anything since. */
+    private @Nullable EtcdWatchStream blocked;
+
+    private long blockedAtNanos;
 
     /** The last revision that did not fit. Similar watchers do not try to collect it. */
     private @Nullable Oversized oversized;
@@ -57,7 +73,8 @@ final class LargeRevisionMemory {
         if (sizeBytes > maxBytes) {
             oversized = new Oversized(watcher, revision);
         }
-        return sizeBytes + PROCESS_BYTES.get() - total.sizeBytes() > maxBytes
+        return Math.max(sizeBytes, sizeOf(watcher.stream())) + PROCESS_BYTES.get() - totalBytes
+                        > maxBytes
                 || (oversized != null
                         && oversized.revision() == revision
                         && watcher.includes(oversized.watcher()));
@@ -65,15 +82,61 @@ final class LargeRevisionMemory {
 
     /** Sets the size of a stream's revision. If that fails, the stream must discard it and wait. */
     boolean tryGrow(EtcdWatchStream stream, long sizeBytes) {
-        add(sizeBytes - Objects.requireNonNullElse(sizes.put(stream, sizeBytes), 0L));
-        if (total.sizeBytes() <= maxBytes
-                || (isOldestCollector(stream) && total.sizeBytes() - sizeBytes <= maxBytes)) {
+        long grownBytes = Math.max(sizeBytes, sizeOf(stream));
+        add(grownBytes - sizeOf(stream));
+        sizes.put(stream, grownBytes);
+        boolean isOldest = isOldestCollector(stream);
+        boolean isWithinLimit =
+                totalBytes <= maxBytes || (isOldest && totalBytes - grownBytes <= maxBytes);
+        if (isWithinLimit && reserveHeap(stream, grownBytes)) {
+            unblock(stream);
             return true;
         }
-        sizes.remove(stream);
-        add(-sizeBytes);
+        if (isWithinLimit && isOldest) {
+            blocked = stream;
+            blockedAtNanos = resources.scheduler().nanoTime();
+        } else {
+            forget(stream);
+        }
         waiting.add(stream);
         return false;
+    }
+
+    /** Reserves the memory in any case, and returns whether the budget holds it. */
+    private boolean reserveHeap(EtcdWatchStream stream, long sizeBytes) {
+        MemoryBudget budget = EtcdMemory.LARGE_REQUESTS;
+        var reservation = collected.computeIfAbsent(stream, _ -> budget.newReservation(""));
+        // The largest revision must fit beside the log entries that are being applied.
+        reservation.add(Math.min(sizeBytes, budget.maxBytes() / 8 * 7) - reservation.sizeBytes());
+        return budget.usedBytes() <= budget.maxBytes();
+    }
+
+    private void releaseHeap(EtcdWatchStream stream) {
+        MemoryBudget.Reservation reservation = collected.remove(stream);
+        if (reservation != null) {
+            reservation.close();
+        }
+    }
+
+    /** Lets the waiting streams start again, because the end of a read does not wake them. */
+    void retryBlocked() {
+        if (blocked == null) {
+            return;
+        }
+        long elapsedNanos = resources.scheduler().nanoTime() - blockedAtNanos;
+        if (isWaiting(blocked)) {
+            if (elapsedNanos >= RETRY_NANOS) {
+                wakeAll();
+            }
+        } else if (elapsedNanos >= UNUSED_RESERVATION_NANOS) {
+            release(blocked);
+        }
+    }
+
+    private void unblock(EtcdWatchStream stream) {
+        if (stream.equals(blocked)) {
+            blocked = null;
+        }
     }
 
     private boolean isOldestCollector(EtcdWatchStream stream) {
@@ -86,6 +149,7 @@ final class LargeRevisionMemory {
     }
 
     void onSending(EtcdWatchStream stream) {
+        releaseHeap(stream);
         long timeouts = 1 + sizeOf(stream) / BYTES_PER_STALL_TIMEOUT;
         sendDeadlineNanos.put(
                 stream,
@@ -102,7 +166,7 @@ final class LargeRevisionMemory {
 
     /** Resets the streams that read too slowly, while their responses block all others. */
     void resetStalled() {
-        if (total.sizeBytes() <= maxBytes) {
+        if (totalBytes <= maxBytes) {
             return;
         }
         long unsentBytes = sendDeadlineNanos.keySet().stream().mapToLong(this::sizeOf).sum();
@@ -123,11 +187,17 @@ final class LargeRevisionMemory {
     void release(EtcdWatchStream stream) {
         waiting.remove(stream);
         sendDeadlineNanos.remove(stream);
-        Long sizeBytes = sizes.remove(stream);
-        if (sizeBytes != null) {
-            add(-sizeBytes);
+        if (sizes.containsKey(stream)) {
+            forget(stream);
             wakeAll();
         }
+    }
+
+    private void forget(EtcdWatchStream stream) {
+        add(-sizeOf(stream));
+        sizes.remove(stream);
+        releaseHeap(stream);
+        unblock(stream);
     }
 
     private void wakeAll() {
@@ -136,7 +206,7 @@ final class LargeRevisionMemory {
     }
 
     private void add(long bytes) {
-        total.add(bytes);
+        totalBytes += bytes;
         PROCESS_BYTES.addAndGet(bytes);
     }
 }

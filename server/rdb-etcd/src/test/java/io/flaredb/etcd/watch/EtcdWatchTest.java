@@ -14,6 +14,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.KVGrpc;
@@ -322,6 +323,47 @@ class EtcdWatchTest {
         keySpace.kv().deleteRange(delete(prefix, prefix + "~").build());
 
         assertThat(clients).allMatch(client -> client.next().getEventsCount() == 7);
+    }
+
+    @Test
+    void largeRevisionWaitsWhileReadsFillTheMemoryForLargeRequests() {
+        for (int i = 0; i < 3; i++) {
+            write("k" + i, "v".repeat(300_000));
+        }
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY);
+        var historyReads = dispatcher.resources.metrics().historyReads();
+        Client client = new Client(dispatcher);
+        client.watch(all().setPrevKv(true));
+        MemoryBudget large = EtcdMemory.LARGE_REQUESTS;
+
+        try (var reads = large.newReservation("")) {
+            reads.add(large.maxBytes() - large.usedBytes());
+            keySpace.kv().deleteRange(delete(prefix, prefix + "~").build());
+
+            await().until(() -> historyReads.count() > 10 || !client.responses.isEmpty());
+            assertThat(client.responses).hasSize(0);
+        }
+
+        assertThat(client.next().getEventsCount()).isEqualTo(3);
+    }
+
+    @Test
+    void eventCachesOfAllKeySpacesShareOneBudget() {
+        EtcdWatchLimits limits = new EtcdWatchLimits(100, 50_000, 1 << 20, Duration.ofHours(1));
+        List<Client> clients =
+                Stream.generate(() -> new Client(dispatcher(limits))).limit(4).toList();
+        clients.forEach(client -> client.watch(all()));
+
+        for (int i = 0; i < 60; i++) {
+            write("k" + i, "v".repeat(1_000));
+        }
+        clients.forEach(Client::untilProgress);
+
+        MemoryBudget caches = limits.eventCaches();
+        assertThat(caches.usedBytes()).isBetween(caches.maxBytes() / 2, caches.maxBytes());
+        dispatchers.forEach(EtcdWatchDispatcher::close);
+        dispatchers.clear();
+        assertThat(caches.usedBytes()).isZero();
     }
 
     @Test
