@@ -14,7 +14,10 @@ import io.flaredb.etcd.proto.AuthUserGrantRoleRequest;
 import io.flaredb.etcd.proto.AuthUserRevokeRoleRequest;
 import io.flaredb.etcd.proto.AuthenticateRequest;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
+import io.flaredb.etcd.proto.LeaseKeepAliveResponse;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.Permission;
 import io.flaredb.etcd.proto.PutResponse;
@@ -147,6 +150,28 @@ public record TestCaller(Channel channel) {
                         .setCreateRequest(WatchCreateRequest.newBuilder().setKey(copyFromUtf8(key)))
                         .build());
         return watch;
+    }
+
+    /** Grants a lease of 600 s, and attaches a key. */
+    public long leaseWithKey(String key) {
+        long id = leases().leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build()).getID();
+        kv().put(EtcdRequests.put(key, "value").setLease(id).build());
+        return id;
+    }
+
+    /** Opens a keep-alive stream for one lease. */
+    public Renewals keepAlive(long lease) {
+        return new Renewals(LeaseGrpc.newBlockingV2Stub(channel).leaseKeepAlive(), lease);
+    }
+
+    /** An open keep-alive stream. */
+    public record Renewals(
+            BlockingClientCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call, long lease) {
+        /** Renews the lease, and asserts that it still exists. */
+        public void renew() throws InterruptedException, StatusException {
+            call.write(LeaseKeepAliveRequest.newBuilder().setID(lease).build());
+            assertThat(call.read().getTTL()).isPositive();
+        }
     }
 
     /** Asserts that an anonymous watch is cancelled, or must log in. */

@@ -172,6 +172,17 @@ public final class Passwords {
     }
 
     /**
+     * Returns whether a hash is already that of a new password. Unlike {@link #matches}, it rejects
+     * no hash, so that one that is too expensive can be replaced.
+     */
+    public CompletableFuture<Boolean> isUnchanged(
+            ByteString password, ByteString hash, RequestContext call) {
+        return password.size() > MAX_PASSWORD_BYTES || costOf(hash) > MAX_COST
+                ? CompletableFuture.completedFuture(false)
+                : matches(password, hash, call);
+    }
+
+    /**
      * The second half of the queue is for sources that have no other call in it. Each key space
      * also has a few reserved places, so that another one cannot block its logins.
      */

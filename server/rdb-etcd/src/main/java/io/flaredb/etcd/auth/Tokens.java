@@ -65,7 +65,22 @@ public final class Tokens {
 
     /** Returns the user of a token, or null if the token is not valid under a policy. */
     public @Nullable User userOf(String id, Policy policy) {
-        Claims claims = verify(id, policy);
+        return userOf(verify(id, policy), policy);
+    }
+
+    /**
+     * Like {@link #userOf}, but also accepts a token that this object verified before {@code auth
+     * disable} discarded its key. jetcd never logs in again to renew a lease. The discarded key
+     * verifies no further token, because it may have leaked.
+     */
+    public @Nullable User renewingUserOf(String id, Policy policy) {
+        Claims known = verified.getIfPresent(id);
+        return known != null && known.versionBase() == policy.version().getVersionBase()
+                ? userOf(known, policy)
+                : userOf(id, policy);
+    }
+
+    private static @Nullable User userOf(@Nullable Claims claims, Policy policy) {
         User user = claims == null ? null : policy.find(claims.user());
         return claims != null && user != null && claims.policyNumber() >= user.getPasswordVersion()
                 ? user
@@ -94,7 +109,10 @@ public final class Tokens {
         }
         String user = URLDecoder.decode(parts.group(2), StandardCharsets.UTF_8);
         Claims claims = new Claims(user, Long.parseLong(parts.group(3)), key, versionBase);
-        verified.put(id, claims);
+        // A token with a number from the future would outlive both its key and its password.
+        if (claims.policyNumber() <= policy.version().getNumber()) {
+            verified.put(id, claims);
+        }
         return claims;
     }
 

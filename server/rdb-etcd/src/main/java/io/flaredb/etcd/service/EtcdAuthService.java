@@ -371,14 +371,46 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                 change(PolicyChange.newBuilder().setUserAdd(user.setPassword(hash)), context));
     }
 
+    /**
+     * Setting the current password proposes nothing, so it ends no token. Provisioning tools do
+     * that on each run, and not every client logs in again.
+     */
     private CompletableFuture<AuthChangeResponse> changePassword(
             AuthUserChangePasswordRequest request, RequestContext context) {
-        User.Builder user = User.newBuilder().setName(truncate(request.getName()));
+        String name = truncate(request.getName());
+        ByteString password = ByteString.copyFromUtf8(truncate(request.getPassword()));
+        ByteString givenHash =
+                password.isEmpty()
+                        ? Passwords.decodeHash(request.getHashedPassword())
+                        : ByteString.EMPTY;
+        return keySpace.requireAdmin("EtcdAuth", context)
+                .thenCompose(state ->
+                        hasPassword(name, password, givenHash, context)
+                                .thenCompose(isUnchanged ->
+                                        isUnchanged
+                                                ? CompletableFuture.completedFuture(
+                                                        responseAt(state.getRevision()))
+                                                : setPassword(name, password, givenHash, context)));
+    }
+
+    private CompletableFuture<Boolean> hasPassword(
+            String name, ByteString password, ByteString givenHash, RequestContext context) {
+        User user = access.policy().find(name);
+        if (user == null || user.getPassword().isEmpty()) {
+            return CompletableFuture.completedFuture(false);
+        }
+        return password.isEmpty()
+                ? CompletableFuture.completedFuture(givenHash.equals(user.getPassword()))
+                : passwords.isUnchanged(password, user.getPassword(), context);
+    }
+
+    private CompletableFuture<AuthChangeResponse> setPassword(
+            String name, ByteString password, ByteString givenHash, RequestContext context) {
+        User.Builder user = User.newBuilder().setName(name);
         var hashed =
-                request.getPassword().isEmpty()
-                        ? CompletableFuture.completedFuture(
-                                Passwords.decodeHash(request.getHashedPassword()))
-                        : hash(truncate(request.getPassword()), context);
+                password.isEmpty()
+                        ? CompletableFuture.completedFuture(givenHash)
+                        : passwords.hash(password, context);
         return hashed.thenCompose(hash ->
                 change(
                         PolicyChange.newBuilder().setChangePassword(user.setPassword(hash)),
@@ -401,9 +433,10 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
             PolicyChange.Builder change, RequestContext context) {
         return keySpace.execute(
                         KeySpaceRequest.newBuilder().setPolicyChange(change).build(), context)
-                .thenApply(response ->
-                        AuthChangeResponse.newBuilder()
-                                .setHeader(keySpace.header(response.getRevision()))
-                                .build());
+                .thenApply(response -> responseAt(response.getRevision()));
+    }
+
+    private AuthChangeResponse responseAt(long revision) {
+        return AuthChangeResponse.newBuilder().setHeader(keySpace.header(revision)).build();
     }
 }

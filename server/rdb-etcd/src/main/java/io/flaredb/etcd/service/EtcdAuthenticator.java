@@ -5,6 +5,7 @@ import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AuthGrpc;
 import io.flaredb.etcd.proto.ClusterGrpc;
+import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessRule;
@@ -48,6 +49,9 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
                     AuthGrpc.getAuthenticateMethod().getFullMethodName(),
                     ClusterGrpc.getMemberListMethod().getFullMethodName());
 
+    private static final String KEEP_ALIVE =
+            LeaseGrpc.getLeaseKeepAliveMethod().getFullMethodName();
+
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
@@ -56,7 +60,8 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
         CallerIdentity anonymous = anonymousAt(call.getAttributes());
         CallerIdentity caller = anonymous;
         try {
-            caller = callerOf(call.getAttributes(), token).from(anonymous.address());
+            boolean isRenewal = KEEP_ALIVE.equals(method.getFullMethodName());
+            caller = callerOf(call.getAttributes(), token, isRenewal).from(anonymous.address());
             cluster().privilegesOf(caller);
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
@@ -86,7 +91,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
         try {
-            CallerIdentity caller = callerOf(transport, tokenIn(headers));
+            CallerIdentity caller = callerOf(transport, tokenIn(headers), false);
             cluster().privilegesOf(caller);
             return caller;
         } catch (StatusException e) {
@@ -100,7 +105,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public boolean admitsScrape(Attributes transport, Metadata headers) {
         try {
-            cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
+            cluster().privilegesOf(callerOf(transport, tokenIn(headers), false));
             return true;
         } catch (StatusException e) {
             cluster().audit().denied(anonymousAt(transport), "GET /metrics", e.getStatus());
@@ -113,7 +118,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
     }
 
     /** A caller with the key space's own credentials has them as its token ID. */
-    private CallerIdentity callerOf(Attributes transport, @Nullable String token)
+    private CallerIdentity callerOf(Attributes transport, @Nullable String token, boolean isRenewal)
             throws StatusException {
         KeySpaceAccess access = keySpace.access();
         String tokenId = token == null ? null : Tokens.idOf(token);
@@ -129,7 +134,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             return cluster().identifyCall(transport, token == null ? null : BEARER + token);
         }
         Policy policy = access.policy();
-        if (access.tokens.userOf(tokenId, policy) == null
+        if (access.userOfToken(tokenId, policy, isRenewal) == null
                 && !access.tokens.isNewerThan(tokenId, policy)) {
             throw Status.UNAUTHENTICATED
                     .withDescription(

@@ -77,13 +77,13 @@ public final class KeySpaceAccess {
     public void require(
             String operation, CallerIdentity caller, Predicate<KeySpaceUser> isPermitted) {
         try {
-            EtcdError.PERMISSION_DENIED.throwIf(!isPermitted.test(userOf(caller, policy)));
+            EtcdError.PERMISSION_DENIED.throwIf(!isPermitted.test(userOf(caller, policy, false)));
         } catch (EtcdException e) {
             throw audited(e, caller, operation);
         }
     }
 
-    private KeySpaceUser userOf(CallerIdentity caller, Policy current) {
+    private KeySpaceUser userOf(CallerIdentity caller, Policy current, boolean isRenewal) {
         if (caller.kind() != CallerIdentity.Kind.ANONYMOUS && !caller.isNamespaceOwner()) {
             return clusterUserOf(caller, current);
         }
@@ -99,8 +99,13 @@ public final class KeySpaceAccess {
                     Objects.requireNonNullElse(
                             current.find(name), User.newBuilder().setName(name).build()));
         }
-        User user = EtcdError.INVALID_AUTH_TOKEN.throwIfNull(tokens.userOf(credential, current));
-        return current.permissionsOf(user);
+        User user = userOfToken(credential, current, isRenewal);
+        return current.permissionsOf(EtcdError.INVALID_AUTH_TOKEN.throwIfNull(user));
+    }
+
+    /** Returns the user of a token, or null if the token is not valid for that kind of request. */
+    @Nullable User userOfToken(String id, Policy current, boolean isRenewal) {
+        return isRenewal ? tokens.renewingUserOf(id, current) : tokens.userOf(id, current);
     }
 
     private KeySpaceUser clusterUserOf(CallerIdentity caller, Policy current) {
@@ -163,7 +168,7 @@ public final class KeySpaceAccess {
 
     private Authorization authorize(KeySpaceRequest request, CallerIdentity caller) {
         Policy current = policy();
-        KeySpaceUser user = userOf(caller, current);
+        KeySpaceUser user = userOf(caller, current, request.hasLeaseRenewal());
         var authorization = Authorization.newBuilder().setPolicy(current.version());
         if (user.name().isEmpty()) {
             if (request.hasSnapshotStep()

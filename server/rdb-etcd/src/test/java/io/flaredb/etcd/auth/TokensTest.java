@@ -39,6 +39,7 @@ class TokensTest {
         for (String forged :
                 List.of(id, token.replace("app.", "root."), token.replace(".5.", ".6."))) {
             assertThat(tokens.userOf(idOf(forged), POLICY)).isNull();
+            assertThat(tokens.renewingUserOf(idOf(forged), POLICY)).isNull();
             assertThat(tokens.isNewerThan(idOf(forged), POLICY)).isFalse();
         }
     }
@@ -50,6 +51,29 @@ class TokensTest {
         assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
 
         assertThat(tokens.userOf(id, restored)).isNull();
+        assertThat(tokens.renewingUserOf(id, restored)).isNull();
         assertThat(new Tokens().userOf(id, restored)).isNull();
+    }
+
+    @Test
+    void discardedKeySignsNoFurtherTokenForRenewals() {
+        assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
+        Policy rotated = policy(7, STORED.toBuilder().setTokenKey(Passwords.newKey()).build());
+
+        assertThat(tokens.renewingUserOf(id, rotated)).isEqualTo(APP);
+        assertThat(tokens.renewingUserOf(idOf(tokens.issue("root", POLICY)), rotated)).isNull();
+    }
+
+    @Test
+    void tokenWithAFutureNumberDoesNotOutliveItsKey() {
+        String forged = idOf(tokens.issue("app", policy(1_000, STORED)));
+        assertThat(tokens.isNewerThan(forged, POLICY)).isTrue();
+        Policy rotated = policy(7, STORED.toBuilder().setTokenKey(Passwords.newKey()).build());
+
+        assertThat(tokens.renewingUserOf(forged, rotated)).isNull();
+    }
+
+    private static Policy policy(long number, AuthPolicy stored) {
+        return new Policy(PolicyVersion.newBuilder().setNumber(number).build(), stored);
     }
 }

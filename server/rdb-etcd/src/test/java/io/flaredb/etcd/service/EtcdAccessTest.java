@@ -557,7 +557,7 @@ class EtcdAccessTest {
 
     /** The ways in which a token ends while its user can log in again. */
     enum TokenEnd {
-        PASSWORD_SET,
+        PASSWORD_CHANGED_BACK,
         USER_RECREATED,
         AUTH_TOGGLED
     }
@@ -579,7 +579,10 @@ class EtcdAccessTest {
             open.read();
 
             switch (end) {
-                case PASSWORD_SET -> root.changePassword("app", "app-password");
+                case PASSWORD_CHANGED_BACK -> {
+                    root.changePassword("app", "other");
+                    root.changePassword("app", "app-password");
+                }
                 case USER_RECREATED -> {
                     root.auth()
                             .userDelete(AuthUserDeleteRequest.newBuilder().setName("app").build());
@@ -603,6 +606,42 @@ class EtcdAccessTest {
                             .build());
             assertRejectsToken(resumed.read());
             assertThat(stranger.as("app").watch("app/a").read().getCanceled()).isFalse();
+        }
+    }
+
+    @Test
+    void userKeepsItsLeasesWhileAuthenticationIsDisabledAndAfterwards() throws Exception {
+        try (EtcdServer port =
+                EtcdServer.start(forwardingStore, "renewals", new HostAndPort("127.0.0.1", 0))) {
+            var root =
+                    new TestCaller(connect(port.address(), ca.client("root").channelCredentials()));
+            var stranger = new TestCaller(connect(port.address(), ca.anonymous()));
+            root.addUser("root");
+            root.addOwnerOfPrefix("app");
+            root.enableAuth();
+            long foreign = root.leaseWithKey("foreign");
+            String token = stranger.logIn("app");
+            TestCaller app = stranger.withToken(token);
+            TestCaller forger = stranger.withToken(token.replace("app.", "root."));
+            long lease = app.leaseWithKey("app/a");
+            var open = app.keepAlive(lease);
+            open.renew();
+
+            for (Runnable change : List.<Runnable>of(root::disableAuth, root::enableAuth)) {
+                change.run();
+
+                open.renew();
+                app.keepAlive(lease).renew();
+                assertDenied(app.keepAlive(foreign)::renew);
+                assertThatThrownBy(forger.keepAlive(lease)::renew).hasMessage(INVALID_TOKEN);
+                assertThatThrownBy(() -> app.put("app/a")).hasMessage(INVALID_TOKEN);
+                assertRejectsToken(app.watch("app/a").read());
+            }
+
+            root.disableAuth();
+            root.changePassword("app", "new");
+            assertThatThrownBy(open::renew).hasMessage(INVALID_TOKEN);
+            assertThatThrownBy(app.keepAlive(lease)::renew).hasMessage(INVALID_TOKEN);
         }
     }
 

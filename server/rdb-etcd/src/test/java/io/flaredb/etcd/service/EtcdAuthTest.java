@@ -260,6 +260,112 @@ class EtcdAuthTest {
     }
 
     @Test
+    void settingTheCurrentPasswordEndsNoToken() throws Exception {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+        var renewals = app.keepAlive(app.leaseWithKey("app/a"));
+        renewals.renew();
+
+        root.changePassword("app", "app-password");
+
+        renewals.renew();
+        app.put("app/a");
+        assertThatThrownBy(() -> app.changePassword("app", "app-password")).hasMessage(DENIED);
+    }
+
+    @Test
+    void settingTheCurrentHashEndsNoToken() {
+        TestCaller root = enableWithApp();
+        String hash = base64(OpenBSDBCrypt.generate("secret".toCharArray(), new byte[16], 4));
+        var change =
+                AuthUserChangePasswordRequest.newBuilder()
+                        .setName("app")
+                        .setHashedPassword(hash)
+                        .build();
+        root.auth().userChangePassword(change);
+        TestCaller app = remote.withToken(remote.logIn("app", "secret"));
+
+        root.auth().userChangePassword(change);
+
+        app.put("app/a");
+    }
+
+    @Test
+    void nodeWithAnOutdatedPolicyRestoresThePreviousPassword() {
+        TestCaller root = enableWithApp();
+        TestCaller remoteRoot = remote.as("root");
+        root.changePassword("app", "new");
+
+        remoteRoot.changePassword("app", "app-password");
+
+        local.as("app").put("app/a");
+    }
+
+    @Test
+    void tooLongPasswordIsRejectedAlthoughItStartsWithTheCurrentOne() {
+        TestCaller root = enableWithApp();
+        root.changePassword("app", "p".repeat(72));
+
+        assertThatThrownBy(() -> root.changePassword("app", "p".repeat(73)))
+                .hasMessageContaining("exceeds 72 bytes");
+    }
+
+    @Test
+    void tokenOnlyRenewsLeasesAfterAuthenticationIsDisabledAndEnabled() throws Exception {
+        TestCaller root = enableWithApp();
+        long foreign = root.leaseWithKey("foreign");
+        TestCaller app = remote.as("app");
+        long lease = app.leaseWithKey("app/a");
+        var open = app.keepAlive(lease);
+        open.renew();
+
+        root.disableAuth();
+        open.renew();
+        local.enableAuth();
+
+        open.renew();
+        app.keepAlive(lease).renew();
+        assertThatThrownBy(app.keepAlive(foreign)::renew).hasMessage(DENIED);
+        List<ThrowingCallable> others =
+                List.of(
+                        () -> app.put("app/a"),
+                        () -> app.kv().range(get("app/a").build()),
+                        () -> app.leaseWithKey("app/b"),
+                        () -> app.leases().leaseLeases(LeaseLeasesRequest.getDefaultInstance()),
+                        () ->
+                                app.leases()
+                                        .leaseRevoke(
+                                                LeaseRevokeRequest.newBuilder()
+                                                        .setID(lease)
+                                                        .build()));
+        others.forEach(call -> assertThatThrownBy(call).hasMessage(INVALID_TOKEN));
+        assertThat(app.watch("app/a").read().getCancelReason()).endsWith("invalid auth token");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"password", "user", "role"})
+    void withdrawalStopsTheRenewalsOfAnEndedToken(String withdrawn) throws Exception {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+        var renewals = app.keepAlive(app.leaseWithKey("app/a"));
+        root.disableAuth();
+        local.enableAuth();
+        root = local.as("root");
+        renewals.renew();
+
+        switch (withdrawn) {
+            case "password" -> root.changePassword("app", "new");
+            case "role" -> root.revokeRole("app", "app");
+            default ->
+                    root.auth()
+                            .userDelete(AuthUserDeleteRequest.newBuilder().setName("app").build());
+        }
+
+        assertThatThrownBy(renewals::renew)
+                .hasMessage(withdrawn.equals("role") ? DENIED : INVALID_TOKEN);
+    }
+
+    @Test
     void tokenIsInvalidInAnotherKeySpaceWithTheSameUsers() {
         enableWithApp();
         String token = local.logIn("root");
