@@ -28,7 +28,10 @@ public enum ColumnFamily {
     EXPIRY("expiry", Scope.USER_KEY),
     /** Leases, which are opaque to the storage engine. A lease ID is routed like a user key. */
     LEASES("leases", Scope.USER_KEY),
-    /** Prepared transactions and commit records, which are opaque to the storage engine. */
+    /**
+     * Prepared transactions and commit records, which are opaque to the storage engine. The region
+     * ID 0 has the store's index of attached keys.
+     */
     TRANSACTIONS("transactions", Scope.REGION),
     /**
      * The changes of watched regions, which are opaque to the storage engine. Each replica trims

@@ -1,10 +1,12 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.rocks.RocksStore;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -127,5 +129,17 @@ public abstract class EngineFixture {
 
     public static CasOutcome conflict(long version, String value) {
         return new CasOutcome.Conflict(version, Bytes.utf8(value));
+    }
+
+    /** Replaces the region of another engine with a snapshot of this one. */
+    public void installInto(StorageEngine target) {
+        SnapshotFiles files =
+                engine.replicas()
+                        .export(
+                                REGION,
+                                KeyRange.ALL,
+                                engine.replicas().staging("out"),
+                                () -> false);
+        target.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
     }
 }

@@ -32,7 +32,6 @@ import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.history.HistoryRetention;
-import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.migration.Format16Migration;
 import io.flaredb.server.placement.PdClient;
@@ -185,14 +184,19 @@ public final class StoreNode implements AutoCloseable {
                         options.watchLimits(),
                         options.environment(),
                         onFatal);
+        Consistency readConsistency =
+                options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX;
         this.leases =
                 new LeaseMonitor(
                         loop,
                         engine,
-                        new LeaseLookup(this::cluster),
+                        router,
+                        this::cluster,
+                        clusterVersion,
+                        readConsistency,
+                        options.leaseReleaseBytes(),
                         options.environment().newMetricGroup(),
-                        onFatal,
-                        options.attachmentIndexBytes());
+                        onFatal);
         this.snapshots =
                 new SnapshotCoordinator(
                         loop, router, this::cluster, options.environment().newMetricGroup());
@@ -213,7 +217,7 @@ public final class StoreNode implements AutoCloseable {
                         engine,
                         router,
                         readPool,
-                        options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
+                        readConsistency,
                         writeAdmission,
                         options.environment(),
                         clusterVersion,
@@ -240,6 +244,9 @@ public final class StoreNode implements AutoCloseable {
         try {
             Format16Migration.run(engine);
             engine.raiseFormat(StoreFormat.BASELINE);
+            if (engine.format() < StoreFormat.FIRST_WITH_LEASE_INDEX) {
+                engine.leaseKeys().build(); // an earlier release may have run since the last time
+            }
             if (engine.identity().isEmpty()) {
                 // Persist the UUID first, so that registration is idempotent across a crash.
                 byte[] random = new byte[UuidBytes.LENGTH];
@@ -284,8 +291,10 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private void raiseFormatFor(int version) {
-        if (version >= ClusterVersion.FORMAT_18) {
-            engine.raiseFormat(StoreFormat.VERSION);
+        if (version >= ClusterVersion.FORMAT_19) {
+            engine.raiseFormat(19);
+        } else if (version >= ClusterVersion.FORMAT_18) {
+            engine.raiseFormat(18);
         }
     }
 

@@ -35,7 +35,7 @@ public final class StoreOptions {
         Map<String, String> labels = Map.of();
         ReadLimits readLimits = ReadLimits.DEFAULT;
         WatchLimits watchLimits = WatchLimits.DEFAULT;
-        int attachmentIndexBytes = (int) HeapBudget.ATTACHED_KEYS.bytes();
+        long leaseReleaseBytes = HeapBudget.LEASE_RELEASES.bytes() / 2;
         ServerEnvironment environment = ServerEnvironment.DEFAULT;
 
         @Override
@@ -229,13 +229,13 @@ public final class StoreOptions {
         return with(draft -> draft.watchLimits = value);
     }
 
-    /** Returns the memory for the index from leases to their keys. */
-    public int attachmentIndexBytes() {
-        return values.attachmentIndexBytes;
+    /** Returns the memory for the ended leases whose keys are being deleted. */
+    public long leaseReleaseBytes() {
+        return values.leaseReleaseBytes;
     }
 
-    public StoreOptions withAttachmentIndexBytes(int value) {
-        return with(draft -> draft.attachmentIndexBytes = value);
+    public StoreOptions withLeaseReleaseBytes(long value) {
+        return with(draft -> draft.leaseReleaseBytes = value);
     }
 
     /** Returns the clock, metrics registry and credentials. */

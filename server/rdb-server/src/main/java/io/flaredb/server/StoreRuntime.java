@@ -13,6 +13,7 @@ import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.DescriptorSync;
@@ -186,7 +187,7 @@ final class StoreRuntime {
                         environment.scheduler(),
                         engine,
                         regions,
-                        deadlineSources(engine, node.transactions.lockWaits()),
+                        deadlineSources(engine, node.transactions.lockWaits(), node.clusterVersion),
                         environment.newMetricGroup(),
                         onFatal);
     }
@@ -206,11 +207,11 @@ final class StoreRuntime {
     }
 
     private static List<DeadlineSource> deadlineSources(
-            StorageEngine engine, LockWaitQueue lockWaits) {
+            StorageEngine engine, LockWaitQueue lockWaits, ClusterVersion version) {
         return Stream.concat(
                         Stream.of(
                                 new KeyDeadlineSource(engine, lockWaits),
-                                new LeaseDeadlineSource(engine)),
+                                new LeaseDeadlineSource(engine, version)),
                         StoreExtension.loadAll().stream().map(each -> each.deadlines(engine)))
                 .toList();
     }

@@ -2,7 +2,12 @@ package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.operation.LeaseKeyDeletion;
+import io.flaredb.client.internal.operation.LeaseRangeRequests;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
@@ -16,9 +21,15 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.bytes.ByteStrings;
 import java.util.Collection;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** The cluster client of a store without a network. It reads leases only from a local region. */
 public class FakeClusterClient implements ClusterClient {
@@ -34,13 +45,59 @@ public class FakeClusterClient implements ClusterClient {
 
     @Override
     public CompletableFuture<Void> readLeases(
-            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+            Collection<Bytes> leaseIds,
+            boolean withKeyRanges,
+            BiConsumer<Bytes, LeaseStatus> each,
+            Deadline deadline) {
         return CompletableFuture.allOf(
                 leaseIds.stream()
                         .map(id ->
                                 Futures.started(() -> readLease(id))
                                         .thenAccept(status -> each.accept(id, status)))
                         .toArray(CompletableFuture<?>[]::new));
+    }
+
+    @Override
+    public CompletableFuture<Void> addLeaseRanges(
+            Map<Bytes, List<KeyRange>> added, Consumer<Bytes> onEnded, Deadline deadline) {
+        return new LeaseRangeRequests(new LocalSender(), deadline).addRanges(added, onEnded);
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, CompletableFuture<Void>>> deleteLeaseKeys(
+            Map<Bytes, List<KeyRange>> ranges, Runnable onProgress, Deadline deadline) {
+        return new LeaseKeyDeletion(new LocalSender(), onProgress, deadline).start(ranges);
+    }
+
+    /** Makes one attempt in the store's own region. */
+    private final class LocalSender implements KvSender {
+        @Override
+        public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+            return Futures.started(() ->
+                    CompletableFuture.completedFuture(
+                            RegionRef.of(node.get().regionOf(key).descriptor())));
+        }
+
+        @Override
+        public <Q, R, T> CompletableFuture<T> read(
+                KvMethod<Q, R> method,
+                Bytes key,
+                Function<RegionRef, Q> request,
+                BiFunction<RegionRef, R, T> result,
+                Deadline deadline) {
+            return locate(key, deadline)
+                    .thenCompose(region ->
+                            node.get()
+                                    .localRegions()
+                                    .execute(method, request.apply(region))
+                                    .thenApply(response -> result.apply(region, response)));
+        }
+
+        @Override
+        public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+                KvWrite<Q, R, T> write, Deadline deadline) {
+            throw new UnsupportedOperationException();
+        }
     }
 
     @Override
@@ -52,6 +109,7 @@ public class FakeClusterClient implements ClusterClient {
         var request =
                 LeaseGetRequest.newBuilder()
                         .setContext(DirectCalls.contextOf(node.get().regionOf(id)))
+                        .setWithKeyRanges(true)
                         .addLeaseIds(ByteStrings.toProto(id));
         return node.get()
                 .localRegions()

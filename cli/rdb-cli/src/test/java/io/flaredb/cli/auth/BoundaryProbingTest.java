@@ -48,7 +48,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -383,10 +382,10 @@ class BoundaryProbingTest {
         ByteString start = copyFromUtf8("1\0\0\0\0\0\0\0");
         root.cluster().splitRegion(utf8("1"));
         root.cluster().splitRegion(utf8("1m"));
-        long counter = grant(rootKv, start, newSession()).asReadOnlyByteBuffer().getLong(8);
-        var get = LeaseGetRequest.newBuilder();
-        LongStream.range(0, counter)
-                .forEach(i -> get.addLeaseIds(copyFromUtf8("1z%014d".formatted(i))));
+        byte[] lease = grant(rootKv, start, newSession()).toByteArray();
+        lease[lease.length - 1]--;
+        root.cluster().splitRegion(Bytes.wrap(lease)); // the region's first decoy is then the lease
+        var get = LeaseGetRequest.newBuilder().addLeaseIds(copyFromUtf8("1z00000000000000"));
 
         kv.leaseGet(get.build()); // refreshes the routes
         assertThat(kv.leaseGet(get.build()).getLeasesList())

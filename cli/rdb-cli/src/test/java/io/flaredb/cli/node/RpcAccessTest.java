@@ -153,6 +153,7 @@ class RpcAccessTest {
             names(
                     """
                     FlareKvInternal/SnapshotStep FlareKvInternal/TxnPrepare FlareKvInternal/TxnFinish FlareKvInternal/TxnStatus
+                    FlareKvInternal/LeaseAddRanges FlareKvInternal/LeaseDeleteKeys
                     Raft/Replicate Raft/Heartbeat Raft/FetchRegion PdRaft/Replicate PdRaft/Heartbeat
                     PdRaft/FetchRegion PlacementDriver/RegisterStore PlacementDriver/Bootstrap
                     PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat PlacementDriver/AllocateSplit
@@ -320,7 +321,7 @@ class RpcAccessTest {
                         || method.name().matches(".*(Restore|Extension).*")) {
                     continue; // only for administrators
                 }
-                if (method.name().matches("(Txn|Snapshot).*")) {
+                if (method.name().matches("(Txn|Snapshot).*|LeaseAddRanges|LeaseDeleteKeys")) {
                     continue; // only for nodes, or without keys
                 }
                 String rpc = method.descriptor().getFullMethodName();

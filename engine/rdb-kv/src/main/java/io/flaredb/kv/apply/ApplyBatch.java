@@ -170,11 +170,12 @@ public final class ApplyBatch implements AutoCloseable {
     }
 
     /**
-     * Returns whether the batch should end. A range delete, a change of an expiry or a command of
-     * an extension is small, but can change much.
+     * Returns whether the batch should end. A range delete, a change of an expiry, a renewal or a
+     * command of an extension is small, but can change much.
      */
     boolean isFull() {
-        return storage.extensions().sizeBytes() + executor.loadedBytes() >= MAX_CHANGE_BYTES
+        return storage.extensions().sizeBytes() + executor.loadedBytes() + leases.writtenBytes()
+                        >= MAX_CHANGE_BYTES
                 || storage.extensions().deletions() >= MAX_DELETIONS
                 || (delta != null && delta.addedHeapBytes() >= MAX_SESSION_BYTES);
     }

@@ -91,7 +91,7 @@ final class CommandExecutor {
     /**
      * Executes one command of the log entry at {@code index}.
      *
-     * @throws IllegalArgumentException if the command is invalid; it then has no effect
+     * @throws IllegalArgumentException if the command is invalid; it then changes no key
      * @throws BlockedException if a transaction has locked one of its keys, or the entry has done
      *     too much work
      */
@@ -99,7 +99,7 @@ final class CommandExecutor {
         if (!RestorePhase.of(batch).isServing() && !RestorePhase.alwaysAllows(command)) {
             throw new BlockedException(RejectionReason.RESTORE);
         }
-        Bytes endedLease = leases.findEndedLease(command);
+        Bytes endedLease = leases.prepareAttachments(command);
         if (endedLease != null) {
             return new CommandResult.LeaseEnded(endedLease);
         }
@@ -174,7 +174,13 @@ final class CommandExecutor {
                 ids.forEach(transactions::removeCommit);
                 yield WRITTEN;
             }
-            case Command.LeaseCommand lease -> leases.execute(lease);
+            case Command.LeaseCommand lease ->
+                    leases.execute(
+                            lease,
+                            (key, leaseId) -> {
+                                expireIfAttached(index, key, leaseId);
+                                return !isLocked(key);
+                            });
             case Command.Extension extension -> extensions.execute(index, extension);
             case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
         };

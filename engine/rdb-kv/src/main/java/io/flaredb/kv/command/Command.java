@@ -8,10 +8,11 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Collections;
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
@@ -32,6 +33,7 @@ public sealed interface Command {
             case RawPutAll _ -> true;
             case CasWrite _ -> true;
             case GrantLease _ -> true;
+            case AddLeaseRanges _ -> true;
             case Prepare prepare -> prepare.batch().addsData();
             case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
             case Restore restore ->
@@ -46,6 +48,7 @@ public sealed interface Command {
             case RenewLeases _ -> false;
             case RevokeLease _ -> false;
             case ExpireLeases _ -> false;
+            case DeleteEndedLeases _ -> false;
             case Decide _ -> false;
             case Finish _ -> false;
             case DeleteCommitRecords _ -> false;
@@ -74,6 +77,9 @@ public sealed interface Command {
             case RenewLeases renew -> renew.leaseIds();
             case RevokeLease revoke -> List.of(revoke.leaseId());
             case ExpireLeases expire -> expire.leaseIds();
+            case AddLeaseRanges(var additions) ->
+                    additions.stream().map(AddLeaseRanges.Addition::leaseId).toList();
+            case DeleteEndedLeases(var leaseIds) -> leaseIds;
             case Prepare prepare -> prepare.batch().keys();
             case Extension extension -> List.of(extension.namespace().prefix());
             case RangeCommand _ -> List.of();
@@ -129,9 +135,9 @@ public sealed interface Command {
         }
     }
 
-    /** Returns the leases to which this command attaches keys. */
-    default Set<Bytes> attachedLeases() {
-        return Set.of();
+    /** Returns the keys that this command attaches, by lease ID, in the order of the command. */
+    default Map<Bytes, List<Bytes>> attachedKeys() {
+        return Map.of();
     }
 
     /** A write that gives one CAS key a new version. */
@@ -144,10 +150,10 @@ public sealed interface Command {
         }
 
         @Override
-        default Set<Bytes> attachedLeases() {
+        default Map<Bytes, List<Bytes>> attachedKeys() {
             return expiry() instanceof ExpiryChange.Attach(Bytes leaseId)
-                    ? Set.of(leaseId)
-                    : Set.of();
+                    ? Map.of(leaseId, List.of(key()))
+                    : Map.of();
         }
     }
 
@@ -230,14 +236,14 @@ public sealed interface Command {
         }
 
         @Override
-        public Set<Bytes> attachedLeases() {
-            Set<Bytes> leaseIds = new LinkedHashSet<>();
+        public Map<Bytes, List<Bytes>> attachedKeys() {
+            Map<Bytes, List<Bytes>> keys = new LinkedHashMap<>();
             for (CasStep step : steps) {
                 if (step.expiry() instanceof ExpiryChange.Attach(Bytes leaseId)) {
-                    leaseIds.add(leaseId);
+                    keys.computeIfAbsent(leaseId, _ -> new ArrayList<>()).add(step.key());
                 }
             }
-            return leaseIds;
+            return keys;
         }
 
         @Override
@@ -299,8 +305,8 @@ public sealed interface Command {
         }
 
         @Override
-        public Set<Bytes> attachedLeases() {
-            return batch.attachedLeases();
+        public Map<Bytes, List<Bytes>> attachedKeys() {
+            return batch.attachedKeys();
         }
 
         @Override
@@ -344,11 +350,16 @@ public sealed interface Command {
         }
     }
 
-    /** Changes leases of this region, and no keys. */
+    /**
+     * Changes leases of this region. The end of a lease can also delete keys, but does not wait for
+     * their locks.
+     */
     sealed interface LeaseCommand extends NonCas {
         @Override
         default boolean needsStamp() {
-            return !(this instanceof RevokeLease);
+            return this instanceof GrantLease
+                    || this instanceof RenewLeases
+                    || this instanceof ExpireLeases;
         }
     }
 
@@ -363,8 +374,15 @@ public sealed interface Command {
      * @param ownerLimit the maximum number of the owner's leases in this region
      * @param regionLimit the maximum number of leases in this region
      * @param owner the name of a user, or empty
+     * @param tracksKeys whether the lease lists the ranges of its keys; false before format 19
      */
-    record GrantLease(long idPrefix, long ttlMillis, int ownerLimit, int regionLimit, String owner)
+    record GrantLease(
+            long idPrefix,
+            long ttlMillis,
+            int ownerLimit,
+            int regionLimit,
+            String owner,
+            boolean tracksKeys)
             implements LeaseCommand {
         public GrantLease {
             if (ttlMillis < 1) {
@@ -393,8 +411,11 @@ public sealed interface Command {
      * or {@link CommandResult.LeaseDenied}.
      *
      * @param requester the name of a user, or null for an administrator
+     * @param tracksKeys whether an untracked lease also stays stored until its keys are deleted;
+     *     false before format 19
      */
-    record RevokeLease(Bytes leaseId, @Nullable String requester) implements LeaseCommand {
+    record RevokeLease(Bytes leaseId, @Nullable String requester, boolean tracksKeys)
+            implements LeaseCommand {
         public RevokeLease {
             KeyExpiry.Attached.checkLeaseId(leaseId);
             checkRequester(requester);
@@ -406,9 +427,41 @@ public sealed interface Command {
      * remains. The result is {@link CommandResult.Written}.
      *
      * @param lastOutage a lease that has not been renewed since may get a grace period instead
+     * @param tracksKeys see {@link RevokeLease}
      */
-    record ExpireLeases(List<Bytes> leaseIds, Outage lastOutage) implements LeaseCommand {
+    record ExpireLeases(List<Bytes> leaseIds, Outage lastOutage, boolean tracksKeys)
+            implements LeaseCommand {
         public ExpireLeases {
+            leaseIds = List.copyOf(leaseIds);
+            leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);
+        }
+    }
+
+    /**
+     * Makes leases list the ranges of keys that another region is about to attach. The result is
+     * {@link CommandResult.Written}, or {@link CommandResult.LeaseEnded} for the first lease that
+     * has ended.
+     */
+    record AddLeaseRanges(List<Addition> additions) implements LeaseCommand {
+        /** The new ranges of one lease. */
+        public record Addition(Bytes leaseId, List<KeyRange> ranges) {
+            public Addition {
+                KeyExpiry.Attached.checkLeaseId(leaseId);
+                ranges = List.copyOf(ranges);
+            }
+        }
+
+        public AddLeaseRanges {
+            additions = List.copyOf(additions);
+        }
+    }
+
+    /**
+     * Deletes what is stored of ended leases whose keys are gone. The result is {@link
+     * CommandResult.Written}.
+     */
+    record DeleteEndedLeases(List<Bytes> leaseIds) implements LeaseCommand {
+        public DeleteEndedLeases {
             leaseIds = List.copyOf(leaseIds);
             leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);
         }

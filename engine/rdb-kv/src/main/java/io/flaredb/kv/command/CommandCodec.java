@@ -136,7 +136,12 @@ final class CommandCodec {
             case LeaseCommandCodec.GRANT,
                     LeaseCommandCodec.RENEW,
                     LeaseCommandCodec.REVOKE,
-                    LeaseCommandCodec.EXPIRE ->
+                    LeaseCommandCodec.EXPIRE,
+                    LeaseCommandCodec.GRANT_TRACKED,
+                    LeaseCommandCodec.REVOKE_TRACKED,
+                    LeaseCommandCodec.EXPIRE_TRACKED,
+                    LeaseCommandCodec.ADD_RANGES,
+                    LeaseCommandCodec.DELETE_ENDED ->
                     LeaseCommandCodec.get(tag, in);
             case TransactionCommandCodec.PREPARE,
                     TransactionCommandCodec.DECIDE,

@@ -90,8 +90,11 @@ public final class LeaseCounts {
             storage.forEachLease(
                     part,
                     entry -> {
-                        byOwner.merge(LeaseRecord.decode(entry.value()).owner(), 1, Integer::sum);
-                        total++;
+                        StoredLease lease = StoredLease.decodeLive(entry.value());
+                        if (lease != null) {
+                            byOwner.merge(lease.terms().owner(), 1, Integer::sum);
+                            total++;
+                        }
                     });
         }
         uncounted.clear();

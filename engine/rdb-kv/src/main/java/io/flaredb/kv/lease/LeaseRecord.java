@@ -9,7 +9,7 @@ import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The stored state of a live lease. An ended lease has no record.
+ * The terms of a lease, as a region and an etcd key space store them.
  *
  * <pre>
  * [u64 TTL ms][u64 deadline in region time][u8 extensions][owner, UTF-8]
@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record LeaseRecord(
         long ttlMillis, KeyExpiry.Deadline deadline, int extensions, String owner) {
-    private static final int HEADER_BYTES = 2 * Long.BYTES + 1;
+    static final int HEADER_BYTES = 2 * Long.BYTES + 1;
 
     /** Long enough for a client to reconnect and to find the new leader. */
     private static final long MIN_GRACE_MILLIS = 5_000;
@@ -31,7 +31,7 @@ public record LeaseRecord(
     private static final int MAX_EXTENSIONS = 3;
 
     /**
-     * Decodes a value of the column family {@code leases}.
+     * Decodes the stored form.
      *
      * @throws DataCorruptionException if {@code stored} is not a valid record
      */

@@ -2,8 +2,7 @@
  * The replicated leases of a region: their stored form, and the commands that grant, renew and end
  * them.
  *
- * <p>A lease does not list its keys, because they may be in any region. Each key names its lease
- * instead.
+ * <p>Each key names its lease, and a lease lists the key ranges in which it may have keys.
  */
 @NullMarked
 package io.flaredb.kv.lease;

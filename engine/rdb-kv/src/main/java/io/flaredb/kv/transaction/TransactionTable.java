@@ -24,6 +24,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -119,24 +120,27 @@ public final class TransactionTable {
         return List.copyOf(parts.values());
     }
 
-    /** Throws {@link BlockedException} if an intent attaches a key to this lease. */
-    public void checkNotAttaching(Bytes leaseId) {
+    /** Returns the leases to which intents attach keys. */
+    public Set<Bytes> attachingLeases() {
         List<PreparedPart> unwritten;
         synchronized (this) {
             unwritten = new ArrayList<>(parts.values());
             unwritten.addAll(released);
         }
-        if (unwritten.stream()
-                .anyMatch(part -> part.command().attachedLeases().contains(leaseId))) {
-            throw new BlockedException(RejectionReason.KEY_LOCKED);
-        }
+        return unwritten.stream()
+                .flatMap(part -> part.command().attachedKeys().keySet().stream())
+                .collect(Collectors.toSet());
     }
 
-    /** Throws {@link BlockedException} if a lock delays the deletion of a key of this lease. */
-    public synchronized void checkNoDeferredExpiry(Bytes leaseId) {
-        if (deferredExpiries.containsValue(new KeyExpiry.Attached(leaseId))) {
-            throw new BlockedException(RejectionReason.KEY_LOCKED);
+    /** Returns the ended leases that have a key whose deletion a lock delays. */
+    public synchronized Set<Bytes> deferredLeases() {
+        Set<Bytes> leaseIds = new HashSet<>();
+        for (KeyExpiry expiry : deferredExpiries.values()) {
+            if (expiry instanceof KeyExpiry.Attached(Bytes leaseId)) {
+                leaseIds.add(leaseId);
+            }
         }
+        return leaseIds;
     }
 
     /** Returns the commits that a participant may not have finished yet. */

@@ -70,7 +70,7 @@ final class AppliedRangeTest extends StateMachineFixture {
                                         new Command.RawPutAll(List.of(new RawEntry(MOVED, KEPT)))),
                                 new RaftCommand.Write(
                                         new Command.CasBatch(List.of(new CasStep.Check(MOVED, 0)))),
-                                new RaftCommand.Write(new Command.RevokeLease(MOVED, null)),
+                                new RaftCommand.Write(new Command.RevokeLease(MOVED, null, false)),
                                 new RaftCommand.Expire(List.of(MOVED)),
                                 new RaftCommand.ExpireAttached(
                                         List.of(
@@ -117,7 +117,7 @@ final class AppliedRangeTest extends StateMachineFixture {
 
     @Test
     void leasesThatLeftAreNotCounted() {
-        run(engine, new RaftCommand.Write(new Command.GrantLease(-1, 9, 1, 1, "")));
+        run(engine, new RaftCommand.Write(new Command.GrantLease(-1, 9, 1, 1, "", false)));
         assertThat(machine(engine).leaseCounts().total()).isOne();
         run(engine, SHRINK);
         assertThat(machine(engine).leaseCounts().total()).isZero();

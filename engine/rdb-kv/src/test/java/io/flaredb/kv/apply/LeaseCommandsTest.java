@@ -46,7 +46,7 @@ class LeaseCommandsTest extends StateMachineFixture {
     }
 
     private static Command grantTo(String owner) {
-        return new Command.GrantLease(42, TTL, 2, 3, owner);
+        return new Command.GrantLease(42, TTL, 2, 3, owner, false);
     }
 
     private Bytes grant(long millis, String owner) {
@@ -58,7 +58,7 @@ class LeaseCommandsTest extends StateMachineFixture {
     }
 
     private boolean survivesExpiry(long millis, Bytes lease, Outage outage) {
-        at(millis, new Command.ExpireLeases(List.of(lease), outage));
+        at(millis, new Command.ExpireLeases(List.of(lease), outage, false));
         return engine.getLease(lease) != null;
     }
 
@@ -119,7 +119,7 @@ class LeaseCommandsTest extends StateMachineFixture {
         Bytes next = grant(5_000, "alice");
         assertThat(next).isNotEqualTo(lease);
         assertThat(at(5_000, renew(lease, next))).isEqualTo(renewed(0L, TTL));
-        assertThat(at(5_000, new Command.RevokeLease(lease, null)))
+        assertThat(at(5_000, new Command.RevokeLease(lease, null, false)))
                 .isEqualTo(new CommandResult.LeaseEnded(lease));
     }
 
@@ -139,7 +139,7 @@ class LeaseCommandsTest extends StateMachineFixture {
     void writeThatNamesAnEndedLeaseOfTheRegionChangesNothing() {
         Bytes live = grant(1, "alice");
         Bytes ended = grant(1, "alice");
-        at(1, new Command.RevokeLease(ended, "alice"));
+        at(1, new Command.RevokeLease(ended, "alice", false));
         Command batch =
                 new Command.CasBatch(
                         List.of(
@@ -159,8 +159,8 @@ class LeaseCommandsTest extends StateMachineFixture {
                         grantTo("alice"),
                         grantTo("alice"),
                         attach(lease),
-                        new Command.RevokeLease(lease, "bob"),
-                        new Command.RevokeLease(lease, "alice"));
+                        new Command.RevokeLease(lease, "bob", false),
+                        new Command.RevokeLease(lease, "alice", false));
         Map<RaftCommand.ClientCommand, CommandResult> results = new LinkedHashMap<>();
         for (Command command : commands) {
             var write =
@@ -198,11 +198,11 @@ class LeaseCommandsTest extends StateMachineFixture {
         engine.replicas().flush();
         reopen();
         try (ApplyBatch discarded = machine(engine).newBatch()) {
-            discarded.apply(new Command.RevokeLease(first, null));
+            discarded.apply(new Command.RevokeLease(first, null, false));
         }
 
         assertThat(at(1, grantTo("carol"))).isEqualTo(new CommandResult.TooManyLeases(false, 3));
-        at(1, new Command.RevokeLease(first, null));
+        at(1, new Command.RevokeLease(first, null, false));
         assertThat(at(1, grantTo("alice"))).isInstanceOf(CommandResult.LeaseGranted.class);
     }
 

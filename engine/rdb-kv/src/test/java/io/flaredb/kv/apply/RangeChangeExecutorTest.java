@@ -252,7 +252,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
                         50_000,
                         new RaftCommand.Write(
                                 new Command.CasPut(X, X, new ExpiryChange.After(3_000)))));
-        write(right, new Command.GrantLease(-1, 3_000, 1, 1, ""));
+        write(right, new Command.GrantLease(-1, 3_000, 1, 1, "", false));
         log(right, new RaftCommand.Stamped(51_000, new RaftCommand.Tick()));
         log(left, new RaftCommand.Stamped(targetMillis, new RaftCommand.Tick()));
         merge();
@@ -271,7 +271,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
         log(left, SPLIT);
         putWithTtl(left, A, 1_000);
         putWithTtl(right, X, 50_000);
-        write(right, new Command.GrantLease(-1, 3_000, 1, 1, ""));
+        write(right, new Command.GrantLease(-1, 3_000, 1, 1, "", false));
         var tick = new RaftCommand.Tick();
         log(right, new RaftCommand.Stamped(50_000, new WallTime(900_000, 900_000, 0), tick));
         var afterRestart = new WallTime(902_000, 902_500, Long.MAX_VALUE);
@@ -318,7 +318,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
         merge();
         write(left, new Command.CasPut(X, A, ExpiryChange.KEEP));
         putWithTtl(left, added, targetMillis);
-        write(left, new Command.GrantLease(-1, 3_000, 1, 1, ""));
+        write(left, new Command.GrantLease(-1, 3_000, 1, 1, "", false));
         engine.replicas().flush();
         reopen();
         RegionId next = new RegionId(9);
@@ -343,7 +343,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
                         new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
         Bytes lease = engine.scanLeases(KeyRange.ALL, 1, 999).entries().getFirst().key();
         var expireLease =
-                new RaftCommand.Write(new Command.ExpireLeases(List.of(lease), Outage.NONE));
+                new RaftCommand.Write(new Command.ExpireLeases(List.of(lease), Outage.NONE, false));
         log(child, new RaftCommand.Stamped(deadline.regionTimeMillis(), expireLease));
         assertThat(LeaseRecord.decode(Objects.requireNonNull(engine.getLease(lease))).deadline())
                 .isEqualTo(deadline);
@@ -356,8 +356,8 @@ class RangeChangeExecutorTest extends StateMachineFixture {
     @ValueSource(booleans = {false, true})
     void mergeDoesNotCountLeasesAgain(boolean targetRestarted) {
         log(left, SPLIT);
-        write(left, new Command.GrantLease(1, 3_000, 9, 9, ""));
-        write(right, new Command.GrantLease(-1, 3_000, 9, 9, ""));
+        write(left, new Command.GrantLease(1, 3_000, 9, 9, "", false));
+        write(right, new Command.GrantLease(-1, 3_000, 9, 9, "", false));
         try (StorageBatch batch = engine.replicas().newBatch(CHILD)) {
             batch.putLease(X, Bytes.EMPTY); // counting would fail to decode it
             batch.commit();

@@ -302,15 +302,15 @@ class TransactionCommandsTest extends StateMachineFixture {
     @Test
     void intentCountsAsAttachingUntilItsKeyIsInStorage() {
         var granted =
-                (CommandResult.LeaseGranted) apply(new Command.GrantLease(1, 1_000, 1, 1, ""));
+                (CommandResult.LeaseGranted)
+                        apply(new Command.GrantLease(1, 1_000, 1, 1, "", false));
         Bytes lease = granted.leaseId();
         apply(prepare(FIRST, new CasStep.Put(A, A, new ExpiryChange.Attach(lease))));
         try (ApplyBatch batch = machine(engine).newBatch()) {
             batch.beginEntry(3).apply(COMMIT);
-            assertThatThrownBy(() -> table().checkNotAttaching(lease))
-                    .isInstanceOf(BlockedException.class);
+            assertThat(table().attachingLeases()).containsExactly(lease);
             batch.commit();
         }
-        table().checkNotAttaching(lease);
+        assertThat(table().attachingLeases()).isEmpty();
     }
 }

@@ -132,13 +132,14 @@ class RaftCommandCodecTest {
                                 new SnapshotHandle("zoë", -1, 1_000, true),
                                 new SnapshotHandle("", 2, 3, false))),
                 new RaftCommand.UpdatePin(7, "zoë", -1, true),
-                new RaftCommand.Write(new Command.GrantLease(-1, 1_000, 5, 9, "zoë")),
+                new RaftCommand.Write(new Command.GrantLease(-1, 1_000, 5, 9, "zoë", false)),
                 new RaftCommand.Write(
                         new Command.RenewLeases(List.of(Bytes.wrap(new byte[16])), "alice")),
-                new RaftCommand.Write(new Command.RevokeLease(Bytes.wrap(new byte[16]), null)),
+                new RaftCommand.Write(
+                        new Command.RevokeLease(Bytes.wrap(new byte[16]), null, false)),
                 new RaftCommand.Write(
                         new Command.ExpireLeases(
-                                List.of(Bytes.wrap(new byte[16])), new Outage(9, 2))),
+                                List.of(Bytes.wrap(new byte[16])), new Outage(9, 2), false)),
                 new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),
                 new RaftCommand.ExpireAllSessions(1_700_000_000_000L),
                 new RaftCommand.UpdateRegion(Bytes.utf8("region")),
@@ -254,8 +255,8 @@ class RaftCommandCodecTest {
 
     @Test
     void rejectsUnknownTag() {
-        assertThatThrownBy(() -> RaftCommandCodec.decode(new byte[] {99}))
+        assertThatThrownBy(() -> RaftCommandCodec.decode(new byte[] {127}))
                 .isInstanceOf(DataCorruptionException.class)
-                .hasMessageContaining("unknown tag 99");
+                .hasMessageContaining("unknown tag 127");
     }
 }

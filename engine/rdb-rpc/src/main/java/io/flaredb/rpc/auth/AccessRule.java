@@ -122,6 +122,8 @@ public enum AccessRule {
                 FlareKvInternalGrpc.getTxnPrepareMethod(),
                 FlareKvInternalGrpc.getTxnFinishMethod(),
                 FlareKvInternalGrpc.getTxnStatusMethod(),
+                FlareKvInternalGrpc.getLeaseAddRangesMethod(),
+                FlareKvInternalGrpc.getLeaseDeleteKeysMethod(),
                 RaftGrpc.getReplicateMethod(),
                 RaftGrpc.getHeartbeatMethod(),
                 RaftGrpc.getFetchRegionMethod(),

@@ -19,13 +19,16 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterVersion {
     /** The highest version that this release supports. */
-    public static final int LATEST = 16;
+    public static final int LATEST = 17;
 
     /**
      * The gate of format 18 (fingerprints in request IDs, wall-clock times in stamps), and of
      * aligned grants.
      */
     public static final int FORMAT_18 = 16;
+
+    /** The gate of format 19: leases that record where their keys are. */
+    public static final int FORMAT_19 = 17;
 
     /**
      * The lowest version at which this release serves, beside the nodes of an earlier release. In a

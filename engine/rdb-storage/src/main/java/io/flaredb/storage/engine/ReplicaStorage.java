@@ -394,6 +394,7 @@ public final class ReplicaStorage {
         compactBeforeIngest(region, range, files);
         rocks.cache().clearAround(() -> ingest(files));
         FailPoint.INSTALL_INGESTED.reached();
+        engine.leaseKeys().addKeysIn(range);
         commitReplacement(region, new WriteSet(), Map.of(), installed);
         FailPoint.INSTALL_COMMITTED.reached();
         flush();
@@ -620,7 +621,7 @@ public final class ReplicaStorage {
                     engine.scanLeases(
                             new KeyRange(start, range.endExclusive()),
                             SizeLimits.MAX_BATCH_ENTRIES,
-                            Integer.MAX_VALUE);
+                            PAGE_BYTES);
             page.entries().forEach(each);
             start = page.resumeKey();
         }
@@ -747,6 +748,7 @@ public final class ReplicaStorage {
             engine.commit(false, writes, neighbors, region, state);
             generations.merge(region, 1L, Long::sum);
         }
+        engine.leaseKeys().onRangeDeleted();
     }
 
     private static List<String> names(List<Path> files) {

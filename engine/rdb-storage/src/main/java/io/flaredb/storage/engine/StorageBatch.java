@@ -221,7 +221,11 @@ public final class StorageBatch implements AutoCloseable {
      */
     public long expireIfAttached(Bytes key, Bytes leaseId) {
         checkOpen();
-        return cas.expire(key, new KeyExpiry.Attached(leaseId)::equals);
+        long version = cas.expire(key, new KeyExpiry.Attached(leaseId)::equals);
+        if (version == 0) {
+            writes.add(LeaseKeyIndex.removal(leaseId, key)); // it may be stale
+        }
+        return version;
     }
 
     /** Returns the changes that this batch has made to the expiry index, in order. */
@@ -402,7 +406,11 @@ public final class StorageBatch implements AutoCloseable {
         RegionMetadata.addChanges(writes, region, committedState, state);
         if (!writes.isEmpty()) {
             FailPoint.APPLYING.reached();
-            engine.commit(sync, writes, neighbors, region, state);
+            engine.leaseKeys()
+                    .commitWith(
+                            cas.expiryUpdates(),
+                            writes,
+                            () -> engine.commit(sync, writes, neighbors, region, state));
             FailPoint.APPLIED.reached();
         }
     }

@@ -34,6 +34,7 @@ import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.meta.StoreIdentity;
+import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.rocks.EntrySnapshot;
@@ -76,6 +77,7 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
     private final RaftLogStore log;
     private final KvReader reader;
     private final ExtensionStorage extensions;
+    private final LeaseKeyIndex leaseKeys = new LeaseKeyIndex(this);
     private final MetadataCache state = new MetadataCache();
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
@@ -422,6 +424,17 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
     public @Nullable Bytes getLease(Bytes leaseId) {
         Bytes stored = reader.getLease(leaseId);
         return stored == null ? null : toRegionTime().lease(leaseId, stored);
+    }
+
+    /** Returns true if the write buffer has the deletion of a lease. Never blocks. */
+    public boolean hasJustDeletedLease(Bytes leaseId) {
+        Mutation last = rocks.buffered(ColumnFamily.LEASES, leaseId);
+        return last != null && last.stored() == null;
+    }
+
+    /** Returns the index from leases to their keys. */
+    public LeaseKeyIndex leaseKeys() {
+        return leaseKeys;
     }
 
     /** Reads one page of leases, keyed by their IDs, like {@link #scan(RangeScan)}. */

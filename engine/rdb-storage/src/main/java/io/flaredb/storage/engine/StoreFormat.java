@@ -42,13 +42,16 @@ import org.rocksdb.WriteBatch;
  */
 public final class StoreFormat {
     /** The newest format that this release knows. */
-    public static final int VERSION = 18;
+    public static final int VERSION = 19;
 
     /**
      * The format of the oldest release that serves beside this one. A directory has it from its
      * creation or migration until the cluster version rises, so that its node can go back.
      */
     public static final int BASELINE = 17;
+
+    /** The first format whose releases all maintain the {@link LeaseKeyIndex}. */
+    public static final int FIRST_WITH_LEASE_INDEX = 19;
 
     /** The format of the first release. All formats from it on open in place. */
     public static final int FIRST_RELEASED = 16;

@@ -9,7 +9,10 @@ import java.util.List;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 
-/** A union of key ranges, stored as disjoint ranges for logarithmic lookup. Not thread-safe. */
+/**
+ * A union of key ranges, stored as disjoint ranges for logarithmic lookup. Leases store the results
+ * of {@link #add} and {@link #widen}, so changing those needs a new format. Not thread-safe.
+ */
 public final class KeyRangeSet {
     private static final Bytes AFTER_ALL_KEYS = afterAllKeys();
 

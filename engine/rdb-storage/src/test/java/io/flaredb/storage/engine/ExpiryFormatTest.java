@@ -16,7 +16,6 @@ import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.snapshot.Canonicalizer;
-import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -126,16 +125,5 @@ final class ExpiryFormatTest extends EngineFixture {
                 .checksum(REGION, KeyRange.ALL, Canonicalizer.AS_STORED, () -> false, Runnable::run)
                 .join()
                 .checksum();
-    }
-
-    private void installInto(StorageEngine target) {
-        SnapshotFiles files =
-                engine.replicas()
-                        .export(
-                                REGION,
-                                KeyRange.ALL,
-                                engine.replicas().staging("out"),
-                                () -> false);
-        target.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
     }
 }

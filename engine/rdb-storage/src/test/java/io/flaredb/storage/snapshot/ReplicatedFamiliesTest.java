@@ -12,6 +12,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import java.nio.file.Path;
@@ -45,8 +46,12 @@ final class ReplicatedFamiliesTest extends EngineFixture {
     /** Stores one entry for the region and one for its neighbor. */
     private void populate(ColumnFamily family) {
         engine.close();
-        RawStore.put(dir, family, key(family, REGION, RANGE), VALUE);
-        RawStore.put(dir, family, key(family, NEIGHBOR, NEIGHBOR_RANGE), VALUE);
+        byte[] value =
+                family == ColumnFamily.EXPIRY
+                        ? CasRecord.encodeIndexEntry(new KeyExpiry.Deadline(1))
+                        : VALUE;
+        RawStore.put(dir, family, key(family, REGION, RANGE), value);
+        RawStore.put(dir, family, key(family, NEIGHBOR, NEIGHBOR_RANGE), value);
         engine = StorageEngine.open(dir, SMALL);
     }
 
@@ -57,7 +62,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
                 .checksum();
     }
 
-    private void installInto(StorageEngine target) {
+    private void installRangeInto(StorageEngine target) {
         Path staging = engine.replicas().staging("out");
         SnapshotFiles files = engine.replicas().export(REGION, RANGE, staging, () -> false);
         target.replicas().install(REGION, RANGE, files, 0, new byte[] {1}, () -> {});
@@ -83,7 +88,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
             assertThat(checksum(other, REGION, RANGE) == checksum(engine, REGION, RANGE))
                     .as("the checksum ignores the entry")
                     .isEqualTo(family == ColumnFamily.HISTORY);
-            installInto(other);
+            installRangeInto(other);
             assertThat(checksum(other, REGION, RANGE)).isEqualTo(checksum(engine, REGION, RANGE));
         }
 
@@ -111,7 +116,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
         swap("b", 1, "2");
 
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
-            installInto(other);
+            installRangeInto(other);
             write(
                     other,
                     batch -> {
@@ -132,7 +137,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
         assertThat(checksum(engine, REGION, RANGE)).isNotEqualTo(withoutBase);
 
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
-            installInto(other);
+            installRangeInto(other);
             assertThat(checksum(other, REGION, RANGE)).isEqualTo(checksum(engine, REGION, RANGE));
             write(
                     other,

@@ -94,10 +94,10 @@ public enum HeapBudget {
     /** The nearest deadlines of keys and leases. */
     EXPIRY_QUEUES(64, 0, 256),
 
-    /** The index from leases to their keys. */
-    ATTACHED_KEYS(64, 0, 128),
+    /** Ended leases, and the pages of their keys that are being deleted. */
+    LEASE_RELEASES(64, 0, 128),
 
-    /** Requests that wait for the lookup or the release of a lease. */
+    /** Writes that wait for the check of a lease. */
     LEASE_WAITS(64, 0, 32),
 
     /** The responses, watched revisions and log entries of the etcd API that exceed a page. */
@@ -162,8 +162,7 @@ public enum HeapBudget {
                     READ_PAGES,
                     HISTORY_CACHE,
                     SESSION_CACHE,
-                    EXPIRY_QUEUES,
-                    ATTACHED_KEYS ->
+                    EXPIRY_QUEUES ->
                     false;
             default -> true;
         };

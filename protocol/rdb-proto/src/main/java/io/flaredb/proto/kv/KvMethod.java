@@ -288,6 +288,11 @@ public final class KvMethod<Q, R> {
 
     public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
             unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseReleaseMethod());
+    public static final KvMethod<LeaseAddRangesRequest, LeaseAddRangesResponse> LEASE_ADD_RANGES =
+            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseAddRangesMethod());
+    public static final KvMethod<LeaseDeleteKeysRequest, LeaseDeleteKeysResponse>
+            LEASE_DELETE_KEYS =
+                    unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseDeleteKeysMethod());
 
     public static final KvMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
             unary(Kind.RESOLVE, FlareKvGrpc.getResolveWriteMethod());

@@ -17,7 +17,7 @@ const COLUMNS = [
 const KEY_COLUMNS = [{ title: "Attached keys", cell: (key) => html`<${KeyLink} bytes=${key} />` }];
 
 function LeaseDialog({ etcd, id }) {
-  // Inspecting a lease asks every region for its keys, so it is not repeated.
+  // Inspecting a lease reads its keys, so it is not repeated.
   const query = useQuery("lease", { etcd, id });
   function content(details) {
     if (!details) return html`<${Empty}>This lease has ended, or never existed.<//>`;

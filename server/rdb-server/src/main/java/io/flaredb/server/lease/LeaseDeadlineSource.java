@@ -5,8 +5,9 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.lease.LeaseUpdate;
+import io.flaredb.kv.lease.StoredLease;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RawEntry;
@@ -17,7 +18,8 @@ import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Gives the expiry scheduler the deadlines of leases. Thread-safe. */
-public record LeaseDeadlineSource(StorageEngine engine) implements DeadlineSource {
+public record LeaseDeadlineSource(StorageEngine engine, ClusterVersion version)
+        implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
 
     @Override
@@ -44,18 +46,22 @@ public record LeaseDeadlineSource(StorageEngine engine) implements DeadlineSourc
     @Override
     public @Nullable Bytes scan(KeyRange range, int limit, ObjLongConsumer<Bytes> each) {
         ScanPage<RawEntry> page = engine.scanLeases(range, limit, MAX_PAGE_BYTES);
-        page.entries()
-                .forEach(entry ->
-                        each.accept(
-                                entry.key(),
-                                LeaseRecord.decode(entry.value()).deadline().regionTimeMillis()));
+        for (RawEntry entry : page.entries()) {
+            StoredLease lease = StoredLease.decode(entry.value());
+            each.accept(
+                    entry.key(),
+                    lease.hasEnded() ? NEVER : lease.terms().deadline().regionTimeMillis());
+        }
         return page.resumeKey();
     }
 
     @Override
     public RaftCommand expire(RegionPeer region, List<Bytes> leaseIds) {
         return new RaftCommand.Write(
-                new Command.ExpireLeases(leaseIds, region.clock().lastOutage()));
+                new Command.ExpireLeases(
+                        leaseIds,
+                        region.clock().lastOutage(),
+                        version.allows(ClusterVersion.FORMAT_19)));
     }
 
     @Override

@@ -1,55 +1,83 @@
 package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.Set;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Reads the state of leases from the leaders of their regions. Every read is linearizable. Never
- * blocks. Thread-safe.
+ * Calls the leaders of the regions of leases. Every read is linearizable. Never blocks.
+ * Thread-safe.
  *
  * @param cluster first needed after the store has joined
  */
 public record LeaseLookup(Supplier<ClusterClient> cluster) {
-    /** The maximum number of leases in one call. */
-    static final int MAX_LEASES = SizeLimits.MAX_BATCH_ENTRIES;
+    /** Keeps a request or a response with key ranges small. */
+    public static final int MAX_LEASES_WITH_RANGES = 250;
 
     /** Long enough for an election, and shorter than the client's default timeout. */
     static final Duration TIMEOUT = Duration.ofSeconds(3);
 
-    /** Reads at most {@link #MAX_LEASES} leases. See {@link ClusterClient#readLeases}. */
-    CompletableFuture<Void> read(Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each) {
-        return cluster.get().readLeases(leaseIds, each, Deadline.after(TIMEOUT));
-    }
-
-    /** Returns those of the leases that have ended. Fails if any lease could not be read. */
-    CompletableFuture<Set<Bytes>> findEnded(Collection<Bytes> leaseIds, boolean isScreened) {
-        Set<Bytes> ended = ConcurrentHashMap.newKeySet();
-        BiConsumer<Bytes, LeaseStatus> collect =
+    /** Reports those of the leases that have ended. Fails if any lease could not be read. */
+    CompletableFuture<Void> findEnded(Collection<Bytes> leaseIds, Consumer<Bytes> onEnded) {
+        BiConsumer<Bytes, LeaseStatus> onStatus =
                 (leaseId, status) -> {
                     if (hasEnded(status)) {
-                        ended.add(leaseId);
+                        onEnded.accept(leaseId);
                     }
                 };
-        var checked =
-                isScreened
-                        ? cluster.get()
-                                .readLeasesScreened(leaseIds, collect, Deadline.after(TIMEOUT))
-                        : read(leaseIds, collect);
-        return checked.thenApply(_ -> ended);
+        return cluster.get()
+                .readLeases(
+                        leaseIds, /* withKeyRanges= */ false, onStatus, Deadline.after(TIMEOUT));
+    }
+
+    /**
+     * Reads distinct leases with their key ranges.
+     *
+     * @param isScreened whether the read must not reveal the regions of the IDs
+     */
+    CompletableFuture<Void> readRanges(
+            Collection<Bytes> leaseIds, boolean isScreened, BiConsumer<Bytes, LeaseStatus> each) {
+        ClusterClient client = cluster.get();
+        return isScreened
+                ? client.readLeasesScreened(leaseIds, each, Deadline.after(TIMEOUT))
+                : client.readLeases(
+                        leaseIds, /* withKeyRanges= */ true, each, Deadline.after(TIMEOUT));
+    }
+
+    /** See {@link ClusterClient#addLeaseRanges}. */
+    CompletableFuture<Void> addRanges(Map<Bytes, List<KeyRange>> added, Consumer<Bytes> onEnded) {
+        return cluster.get().addLeaseRanges(added, onEnded, Deadline.after(TIMEOUT));
     }
 
     /** Returns whether a status reports that its lease has ended. */
     static boolean hasEnded(LeaseStatus status) {
         return status.getTtlMs() == 0;
+    }
+
+    /**
+     * The error of a lease's region must not make the client change its route to the key's region.
+     */
+    static RegionException unavailable(Throwable failure) {
+        return RegionErrors.serverIsBusy(
+                RejectionReason.LEASE_UNAVAILABLE,
+                "cannot check the lease: "
+                        + Objects.requireNonNullElse(
+                                Futures.unwrap(failure).getMessage(),
+                                "its region has not responded"));
     }
 }

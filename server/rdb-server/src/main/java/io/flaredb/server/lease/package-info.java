@@ -1,9 +1,17 @@
 /**
- * Connects keys to their leases, which may be in other regions. A region's leader checks a lease
- * before it attaches a key, and deletes the keys of the leases that have ended.
+ * Connects keys to their leases, which may be in other regions.
  *
- * <p>Nothing here is replicated. A new leader rebuilds this state from the region's expiry index.
- * The end of a lease is irreversible, so a former leader cannot delete a key too early.
+ * <ol>
+ *   <li>Before a leader attaches a key, it makes the lease list a range around the key ({@link
+ *       io.flaredb.server.lease.AttachmentChecker}).
+ *   <li>When the lease has ended, its leader asks the regions of those ranges to delete the keys
+ *       ({@link io.flaredb.server.lease.LeaseReleaser}).
+ *   <li>Their leaders find the keys in the store's index ({@link
+ *       io.flaredb.server.lease.LeaseKeyDeleter}).
+ * </ol>
+ *
+ * <p>The heap holds only work in progress. The end of a lease is irreversible, so a former leader
+ * cannot delete a key too early.
  */
 @NullMarked
 package io.flaredb.server.lease;

@@ -5,6 +5,7 @@ import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.lease.StoredLease;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchResponse;
@@ -274,18 +275,14 @@ public final class ResponseMapper {
                 : written(result, LeaseRevokeResponse.getDefaultInstance());
     }
 
-    /** Converts a lease, which is null if it has ended. */
-    public static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, long nowMillis) {
-        return lease == null
-                ? LeaseStatus.getDefaultInstance()
-                : LeaseStatus.newBuilder()
-                        .setTtlMs(lease.ttlMillis())
-                        .setRemainingMs(
-                                Math.min(
-                                        lease.ttlMillis(),
-                                        lease.deadline().remainingMillis(nowMillis)))
-                        .setOwner(lease.owner())
-                        .build();
+    /** Converts a live lease. */
+    public static LeaseStatus leaseStatus(LeaseRecord lease, long nowMillis) {
+        return LeaseStatus.newBuilder()
+                .setTtlMs(lease.ttlMillis())
+                .setRemainingMs(
+                        Math.min(lease.ttlMillis(), lease.deadline().remainingMillis(nowMillis)))
+                .setOwner(lease.owner())
+                .build();
     }
 
     /** Converts the stored leases of one owner, or all of them if the owner is null. */
@@ -293,11 +290,11 @@ public final class ResponseMapper {
             ScanPage<RawEntry> page, @Nullable String owner, RegionClock clock) {
         var response = LeaseListResponse.newBuilder();
         for (RawEntry entry : page.entries()) {
-            LeaseRecord lease = LeaseRecord.decode(entry.value());
-            if (owner == null || owner.equals(lease.owner())) {
+            StoredLease lease = StoredLease.decodeLive(entry.value());
+            if (lease != null && (owner == null || owner.equals(lease.terms().owner()))) {
                 response.addLeasesBuilder()
                         .setLeaseId(toProto(entry.key()))
-                        .setStatus(leaseStatus(lease, clock.nowMillis()));
+                        .setStatus(leaseStatus(lease.terms(), clock.nowMillis()));
             }
         }
         if (page.resumeKey() != null) {

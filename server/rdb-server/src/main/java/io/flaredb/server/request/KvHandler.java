@@ -120,14 +120,14 @@ public final class KvHandler {
                 new WriteHandler(
                         router,
                         writeAdmission,
-                        leases,
+                        leases.checker(),
                         transactions.lockWaits(),
-                        readConsistency,
                         new SessionOwners(),
                         authorizer,
                         environment.clock(),
                         clusterVersion);
-        new LeaseOperations(engine, authorizer, leases).addTo(operations);
+        new LeaseOperations(engine, authorizer, leases, clusterVersion).addTo(operations);
+        new LeaseKeyOperations(engine.leaseKeys(), authorizer, leases.deleter()).addTo(operations);
         new RestoreOperations(
                         engine, authorizer, namespaceGuard, router, environment.meterRegistry())
                 .addTo(operations);

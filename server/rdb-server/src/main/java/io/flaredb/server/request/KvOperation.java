@@ -1,6 +1,5 @@
 package io.flaredb.server.request;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
@@ -9,8 +8,10 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
@@ -168,12 +169,8 @@ sealed interface KvOperation<R> {
         }
     }
 
-    /**
-     * Deletes a lease's keys from the region if the lease has ended.
-     *
-     * @param response builds the response, given the region and whether the deletion has finished
-     */
-    record Release<R>(KeyScope scope, Bytes leaseId, BiFunction<RegionPeer, Boolean, R> response)
+    /** Deletes keys of ended leases on the region's leader. */
+    record Release<R>(KeyScope scope, Function<LeaderTenure, CompletableFuture<R>> run)
             implements KvOperation<R> {
         @Override
         public KeyAccess permission() {
@@ -198,5 +195,15 @@ sealed interface KvOperation<R> {
     @FunctionalInterface
     interface ResponseFactory<R> {
         R create(CommandResult result, RequestContext context);
+    }
+
+    /** Builds the response to a write whose effects continue after it is applied. */
+    interface DelayedResponse<R> extends ResponseFactory<R> {
+        /**
+         * Returns the final response.
+         *
+         * @param timeout the time that the caller has left, or null for no limit
+         */
+        CompletableFuture<R> complete(R created, LeaderTenure tenure, @Nullable Duration timeout);
     }
 }

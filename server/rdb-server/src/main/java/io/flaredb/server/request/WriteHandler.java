@@ -13,11 +13,10 @@ import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.WriteAdmission;
-import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.server.lease.AttachmentChecker;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.LargeWriteWaitList;
@@ -29,23 +28,23 @@ import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.transaction.RegionWriter;
 import io.flaredb.server.transaction.Vote;
 import io.flaredb.server.transaction.WaitPolicy;
-import java.util.Set;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Executes writes, {@code ResolveWrite} and {@code LeaseRelease} through the region's Raft log.
- * Never blocks. Thread-safe.
+ * Executes writes, {@code ResolveWrite} and the deletion of a lease's keys through the region's
+ * Raft log. Never blocks. Thread-safe.
  */
 record WriteHandler(
         RegionRouter router,
         WriteAdmission admission,
-        LeaseMonitor leases,
+        AttachmentChecker leases,
         LockWaitQueue lockWaits,
-        Consistency readConsistency,
         SessionOwners owners,
         KvAuthorizer authorizer,
         TimeSource clock,
@@ -55,6 +54,17 @@ record WriteHandler(
 
     <R> void write(RegionContext target, KvOperation.Write<R> write, InFlightRequest<R> request) {
         long reservationId = target.getPriority().getTimestamp();
+        if (write.response() instanceof KvOperation.DelayedResponse<R> delayed) {
+            execute(
+                    target,
+                    write.scope(),
+                    request,
+                    tenure ->
+                            submit(tenure, write, WaitPolicy.DEFAULT, request)
+                                    .thenCompose(created ->
+                                            delayed.complete(created, tenure, request.timeout())));
+            return;
+        }
         execute(
                 target,
                 write.scope(),
@@ -185,22 +195,21 @@ record WriteHandler(
 
     private <R> CompletableFuture<R> checkLeasesAndPropose(
             LeaderTenure tenure, KvOperation.Write<R> write, InFlightRequest<?> request) {
-        Set<Bytes> attached = write.command().attachedLeases();
+        Map<Bytes, List<Bytes>> attached = write.command().attachedKeys();
         if (attached.isEmpty()) {
             return propose(tenure, write, write.command(), request);
         }
         boolean isScreened =
-                !attached.stream().allMatch(AlignedLeaseIds::isAligned)
+                !attached.keySet().stream().allMatch(AlignedLeaseIds::isAligned)
                         && authorizer.mayHideBoundariesFrom(request.context().caller());
         // The state machine checks the leases of its own region.
-        Set<Bytes> otherLeases =
-                attached.stream()
-                        .filter(id -> !isOwn(id, tenure.range(), isScreened))
-                        .collect(Collectors.toSet());
+        Map<Bytes, List<Bytes>> otherLeases = new LinkedHashMap<>(attached);
+        otherLeases.keySet().removeIf(id -> isOwn(id, tenure.range(), isScreened));
         if (otherLeases.isEmpty()) {
             return propose(tenure, write, write.command(), request);
         }
         return leases.attach(
+                tenure,
                 write.command(),
                 request.user(),
                 otherLeases,
@@ -259,17 +268,7 @@ record WriteHandler(
 
     <R> void release(
             RegionContext target, KvOperation.Release<R> release, InFlightRequest<R> request) {
-        execute(
-                target,
-                release.scope(),
-                request,
-                tenure ->
-                        leases.release(tenure, release.leaseId(), request.user(), readConsistency)
-                                .thenApply(finished -> {
-                                    // The client continues at the end of its route.
-                                    tenure.checkIsCurrent();
-                                    return release.response().apply(tenure.peer(), finished);
-                                }));
+        execute(target, release.scope(), request, release.run());
     }
 
     private <R> CompletableFuture<R> propose(

@@ -41,14 +41,16 @@ class ExpiryRangeChangeTest {
         try (ExpiryFixture cluster = new ExpiryFixture(dir, 1)) {
             Bytes lease =
                     ((CommandResult.LeaseGranted)
-                                    cluster.write(new Command.GrantLease(1, 60_000, 1, 1, ""))
+                                    cluster.write(
+                                                    new Command.GrantLease(
+                                                            1, 60_000, 1, 1, "", false))
                                             .join())
                             .leaseId();
             cluster.write(new Command.CasPut(MOVED, MOVED, new ExpiryChange.Attach(lease))).join();
             cluster.write(new Command.CasPut(KEPT, KEPT, new ExpiryChange.Attach(lease))).join();
 
             RaftGroups.changeRange(cluster.leader(), "", "m");
-            cluster.write(new Command.RevokeLease(lease, null)).join();
+            cluster.write(new Command.RevokeLease(lease, null, false)).join();
 
             assertDeletesOnlyItsOwnKeys(cluster);
         }

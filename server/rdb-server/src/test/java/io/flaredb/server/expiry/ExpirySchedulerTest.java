@@ -55,7 +55,7 @@ class ExpirySchedulerTest {
         Bytes overdue = Bytes.utf8("overdue");
         store.put(overdue, 8_000);
         store.put(KEY, 60_000);
-        store.write(new Command.GrantLease(1, 10_000, 1, 1, "")).join();
+        store.write(new Command.GrantLease(1, 10_000, 1, 1, "", false)).join();
         long leaseDeadline = leaseDeadline();
         store.stop(1);
         store.moveWallClocks(Duration.ofSeconds(20));

@@ -23,7 +23,7 @@ class LeaseGraceTest {
     void leaseGetsOneMoreTtlAfterALongTimeWithoutAQuorum(@TempDir Path dir) {
         try (ExpiryFixture cluster = new ExpiryFixture(dir, 1, 2)) {
             cluster.transferTo(1);
-            Command grant = new Command.GrantLease(1, TTL_MILLIS, 1, 1, "");
+            Command grant = new Command.GrantLease(1, TTL_MILLIS, 1, 1, "", false);
             Bytes lease = ((CommandResult.LeaseGranted) cluster.write(grant).join()).leaseId();
             cluster.awaitReplicas();
             long granted = deadline(cluster, lease);
@@ -51,7 +51,7 @@ class LeaseGraceTest {
             cluster.transferTo(1);
             cluster.put(Bytes.utf8("first stamp of the term"), TTL_MILLIS);
             cluster.advance(1);
-            Command grant = new Command.GrantLease(1, 1_000, 1, 1, "");
+            Command grant = new Command.GrantLease(1, 1_000, 1, 1, "", false);
             Bytes lease = ((CommandResult.LeaseGranted) cluster.write(grant).join()).leaseId();
             cluster.awaitReplicas();
             long granted = deadline(cluster, lease);

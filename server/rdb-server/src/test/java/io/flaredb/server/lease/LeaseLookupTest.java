@@ -12,6 +12,7 @@ import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -33,11 +34,13 @@ class LeaseLookupTest {
                             InsecureChannelCredentials.create(),
                             leader.localRegions())) {
                 var lookup = new LeaseLookup(() -> cluster);
-                assertThat(lookup.findEnded(UNKNOWN, false).join()).containsAll(UNKNOWN);
+                List<Bytes> ended = new CopyOnWriteArrayList<>();
+                lookup.findEnded(UNKNOWN, ended::add).join();
+                assertThat(ended).isEqualTo(UNKNOWN);
 
                 stores.stop(3 - leaderId);
 
-                assertThatThrownBy(lookup.findEnded(UNKNOWN, false)::join)
+                assertThatThrownBy(lookup.findEnded(UNKNOWN, _ -> {})::join)
                         .isInstanceOf(CompletionException.class);
             }
         }

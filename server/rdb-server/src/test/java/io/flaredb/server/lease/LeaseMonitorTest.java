@@ -8,29 +8,31 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasPutResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseReleaseResponse;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.raft.group.RaftGroup.Consistency;
-import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
+import java.lang.ref.WeakReference;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -53,7 +55,7 @@ class LeaseMonitorTest {
     /** The region of the leases. It reads a lease immediately, but its response can be delayed. */
     private final class LeaseRegion extends FakeClusterClient {
         final Set<Bytes> ended = ConcurrentHashMap.newKeySet();
-        volatile long remainingMillis = 60_000;
+
         volatile CompletableFuture<Void> delivery = CompletableFuture.completedFuture(null);
 
         LeaseRegion() {
@@ -65,7 +67,7 @@ class LeaseMonitorTest {
             var status =
                     LeaseStatus.newBuilder()
                             .setTtlMs(ended.contains(id) ? 0 : 60_000)
-                            .setRemainingMs(remainingMillis);
+                            .setRemainingMs(60_000);
             return delivery.thenApply(_ -> status.build());
         }
     }
@@ -165,11 +167,11 @@ class LeaseMonitorTest {
         leases.delivery = CompletableFuture.completedFuture(null);
         leases.ended.add(LEASE);
 
-        assertThat(startRelease(LEASE).join().hasResumeKey())
-                .as("the release is unfinished")
-                .isTrue();
+        var released = startRelease(LEASE);
+        release(OTHER_LEASE);
+        assertThat(released).isNotDone();
         delayed.complete(null);
-        release(LEASE);
+        assertThat(released.join()).isEqualTo(LeaseReleaseResponse.getDefaultInstance());
 
         assertThat(write.join().getVersion()).isPositive();
         assertThat(keyCount()).isZero();
@@ -198,20 +200,46 @@ class LeaseMonitorTest {
     }
 
     @Test
-    void releasesThatTimeOutReturnTheirMemory() {
+    void transactionThatDelaysAKeyOfOneLeaseDoesNotFailTheDeletionOfAnother() {
+        var check =
+                new Command.CasBatch(
+                        List.of(new CasStep.Check(KEY, attach(KEY, LEASE).join().getVersion())));
+        attach(FIRST_KEY, OTHER_LEASE).join();
+        region.propose(
+                        new RaftCommand.Write(
+                                new Command.Prepare(
+                                        UUID.randomUUID(), Bytes.EMPTY, check, List.of(), false)))
+                .join();
+
+        List<KeyRange> ranges = List.of(region.range());
+        var deletions =
+                leases.deleteLeaseKeys(
+                                Map.of(LEASE, ranges, OTHER_LEASE, ranges),
+                                () -> {},
+                                Deadline.after(Duration.ofMinutes(1)))
+                        .join();
+
+        assertThat(deletions.get(OTHER_LEASE)).succeedsWithin(Duration.ofMinutes(1));
+        assertThat(deletions.get(LEASE)).failsWithin(Duration.ofMinutes(1));
+        assertThat(keyCount()).isOne();
+    }
+
+    @Test
+    void waitingReleasesAreLimitedAndLeaveMemoryForWrites() {
         CompletableFuture<Void> delayed = new CompletableFuture<>();
         leases.delivery = delayed;
         var write = attach(KEY, LEASE);
         leases.delivery = CompletableFuture.completedFuture(null);
+
         // These requests exhaust the largest budget while they wait for the write.
-        var releases = IntStream.range(0, 17_000).mapToObj(_ -> startRelease(LEASE)).toList();
-        releases.forEach(CompletableFuture::join);
+        var releases = IntStream.range(0, 33_000).mapToObj(_ -> startRelease(LEASE)).toList();
         assertThat(releases.getLast().join().getRegionError().hasServerIsBusy()).isTrue();
+        assertThat(attach(FIRST_KEY, OTHER_LEASE).join().getVersion()).isPositive();
+
         delayed.complete(null);
         write.join();
-
-        Bytes longKey = Bytes.utf8("k".repeat(4_000));
-        await().until(() -> attach(longKey, LEASE).join().getVersion() > 0);
+        releases.forEach(CompletableFuture::join);
+        release(LEASE);
     }
 
     @Test
@@ -265,76 +293,64 @@ class LeaseMonitorTest {
     void newLeaderFindsTheKeysOfALeaseThatEndsLater() {
         attachUnchecked("many", 5_000, LEASE);
         attach(KEY, OTHER_LEASE).join();
-        leases.remainingMillis = 0;
+
         node.close();
         start();
-        release(LEASE); // waits until the index is loaded
+        release(LEASE);
         assertThat(keyCount()).isEqualTo(5_001);
 
         leases.ended.add(LEASE);
         awaitKeyCount(1);
     }
 
+    private LeaseKeysResponse listKeys(Bytes lease, Bytes start) {
+        var request =
+                LeaseKeysRequest.newBuilder()
+                        .setContext(DirectCalls.contextOf(region))
+                        .setLeaseId(toProto(lease))
+                        .setStartKey(toProto(start));
+        return DirectCalls.execute(node, KvMethod.LEASE_KEYS, request.build(), DirectCalls.EMBEDDED)
+                .join();
+    }
+
     @Test
-    void listsAndDeletesKeysWithAndWithoutMemoryForThem() {
+    void listsAndDeletesTheKeysOfALeasePageByPage() {
         List<Bytes> keys = attachUnchecked("many", 2_500, LEASE);
         attachUnchecked("other", 3, OTHER_LEASE);
-        LeaseRegion view = new LeaseRegion(); // the store's own monitor does not learn of the end
-        LeaseLookup lookup = new LeaseLookup(() -> view);
-        for (int budgetBytes : new int[] {1 << 20, 10 * AttachmentIndex.KEY_OVERHEAD_BYTES}) {
-            try (var monitor =
-                    new LeaseMonitor(
-                            node.controlLoop(),
-                            node.engine(),
-                            lookup,
-                            ServerEnvironment.DEFAULT.newMetricGroup(),
-                            _ -> {},
-                            budgetBytes)) {
-                await().until(() ->
-                        monitor.release(region.requireTenure(), LEASE, "", Consistency.READ_INDEX)
-                                .join());
-                List<KeyRange> readable =
-                        List.of(
-                                new KeyRange(Bytes.utf8("m"), keys.get(1_000)),
-                                new KeyRange(keys.get(1_000).next(), Bytes.utf8("n")));
-                assertThat(monitor.keys(LEASE, readable))
-                        .isEqualTo(new ScanPage<>(keys.subList(0, 1_000), keys.get(1_001)));
-                assertThat(monitor.keys(LEASE, List.of(new KeyRange(keys.get(2_001), Bytes.EMPTY))))
-                        .isEqualTo(new ScanPage<>(keys.subList(2_001, 2_500), null));
-                if (budgetBytes < 1 << 20) {
-                    view.ended.add(LEASE);
-                    await().until(() ->
-                            monitor.release(
-                                            region.requireTenure(),
-                                            LEASE,
-                                            "",
-                                            Consistency.READ_INDEX)
-                                    .join());
-                }
-            }
-        }
+
+        LeaseKeysResponse first = listKeys(LEASE, FIRST_KEY);
+        assertThat(first.getKeysList()).map(ByteStrings::toBytes).isEqualTo(keys.subList(0, 1_000));
+        assertThat(first.getResumeKey()).isEqualTo(toProto(keys.get(1_000)));
+        assertThat(listKeys(LEASE, keys.get(2_000)).getKeysCount()).isEqualTo(500);
+
+        leases.ended.add(LEASE);
+        release(LEASE);
         assertThat(keyCount()).isEqualTo(3);
     }
 
     @Test
-    void listingWithoutAnIndexExaminesABoundedNumberOfKeys() {
-        attachUnchecked("b", 5_000, OTHER_LEASE);
-        attachUnchecked("c", 5_001, OTHER_LEASE);
-        List<Bytes> keys = attachUnchecked("d", 1, LEASE);
-        // This monitor follows no region, like the monitor of a follower.
-        try (var monitor =
-                new LeaseMonitor(
-                        node.controlLoop(),
-                        node.engine(),
-                        new LeaseLookup(node::cluster),
-                        ServerEnvironment.DEFAULT.newMetricGroup(),
-                        _ -> {},
-                        1 << 20)) {
-            ScanPage<Bytes> first = monitor.keys(LEASE, List.of(region.range()));
-
-            assertThat(first.entries()).isEmpty();
-            var rest = new KeyRange(Objects.requireNonNull(first.resumeKey()), Bytes.EMPTY);
-            assertThat(monitor.keys(LEASE, List.of(rest))).isEqualTo(new ScanPage<>(keys, null));
+    void findsTheKeyOfALeaseWithoutReadingThoseOfOthers() {
+        for (int i = 0; i < 10; i++) {
+            attachUnchecked("b" + i + "x".repeat(4_000), 500, OTHER_LEASE);
         }
+        Bytes key = attachUnchecked("c", 1, LEASE).getFirst();
+
+        assertThat(listKeys(LEASE, FIRST_KEY))
+                .isEqualTo(LeaseKeysResponse.newBuilder().addKeys(toProto(key)).build());
+    }
+
+    @Test
+    void idleLeaseTakesNoHeapInTheRegionOfItsKey() {
+        Bytes lease = Bytes.utf8("0000000000000003");
+        attachUnchecked("idle", 1, lease);
+        WeakReference<Bytes> reference = new WeakReference<>(lease);
+        lease = null;
+        attachUnchecked("next", 1, OTHER_LEASE); // the apply thread may remember its last entry
+
+        await().until(() -> {
+            System.gc();
+            return reference.get() == null;
+        });
+        assertThat(keyCount()).isEqualTo(2);
     }
 }

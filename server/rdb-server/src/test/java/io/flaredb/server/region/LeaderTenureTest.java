@@ -82,7 +82,9 @@ class LeaderTenureTest {
                         .setKey(ByteString.copyFrom(KEY.unsafeArray()));
         put.getExpiryBuilder().setLeaseId(lease);
         var attached = send(keys, KvMethod.CAS_PUT, put.build());
-        await().atMost(TestStores.DEADLINE).until(() -> !keys.proposer().isIdle());
+        await().atMost(TestStores.DEADLINE)
+                .until(() -> attached.isDone() || !keys.proposer().isIdle());
+        assertThat(attached).isNotDone();
 
         RegionPeer successor = lead(KEY, 2);
         var revoke = LeaseRevokeRequest.newBuilder().setContext(contextOf(leases));

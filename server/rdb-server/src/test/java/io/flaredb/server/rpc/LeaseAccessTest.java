@@ -232,7 +232,28 @@ class LeaseAccessTest {
         assertThat(keys("alice", lease)).containsExactly("alice/1");
         assertThat(keys("root", lease)).containsExactly("alice/1", "bob/1");
         assertThatThrownBy(() -> keys("mallory", lease)).hasMessageContaining("UNAUTHENTICATED");
-        assertThat(meters.get("flaredb.lease.keys").gauge().value()).isEqualTo(2);
+    }
+
+    @Test
+    void keyRangesOfALeaseShowOnlyWhatItsOwnerMayRead() {
+        ByteString lease = grantToAlice();
+        attach("alice", "alice/1", lease);
+        attach("bob", "bob/1", lease);
+        var get =
+                LeaseGetRequest.newBuilder()
+                        .setContext(context)
+                        .addLeaseIds(lease)
+                        .setWithKeyRanges(true);
+
+        assertThat(
+                        call("alice", KvMethod.LEASE_GET, get.build())
+                                .getLeases(0)
+                                .getKeyRanges()
+                                .getRangesList())
+                .singleElement()
+                .matches(range -> range.getStartKey().toStringUtf8().startsWith("alice"));
+        assertThatThrownBy(() -> call("alice", KvMethod.LEASE_GET, get.addLeaseIds(lease).build()))
+                .hasMessageContaining("with key ranges, the maximum is 1");
     }
 
     @Test

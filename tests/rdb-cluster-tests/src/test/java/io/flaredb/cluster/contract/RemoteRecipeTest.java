@@ -35,10 +35,6 @@ import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.cluster.LocalCluster;
 import io.flaredb.net.flow.Timer;
-import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.server.InitialRegions;
-import io.flaredb.server.StoreOptions;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -55,11 +51,9 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.IntStream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the recipe contract over gRPC, and tests the failures that need separate clients. */
 @SuppressWarnings("NullAway.Init")
@@ -227,35 +221,6 @@ class RemoteRecipeTest extends RecipeContract {
 
         result(waiter).close();
         assertThat(keysOf(name)).isEmpty();
-    }
-
-    /** A request to every region for each lost lock would overload a cluster that is recovering. */
-    @Test
-    void releasesTheLeaseOfARecipeOnlyInTheRegionOfItsKeys(@TempDir Path directory)
-            throws Exception {
-        var meters = new SimpleMeterRegistry();
-        List<Bytes> splits = IntStream.range(10, 30).mapToObj(i -> utf8("k" + i)).toList();
-        StoreOptions options =
-                LocalCluster.DEFAULTS
-                        .withInitialRegions(new InitialRegions(1, splits))
-                        .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
-        try (LocalCluster split = LocalCluster.start(directory, options)) {
-            try (FlareDb client =
-                    FlareDb.connect(split.placementAddress(), LocalCluster.CLIENT_OPTIONS)) {
-                assertThat(client.cas().count(KeyRange.ALL)).isZero(); // waits for all leaders
-                client.recipes().register(utf8("service"), Bytes.EMPTY, LONG_TTL).close();
-                assertThat(client.cas().get(utf8("service"))).isEmpty();
-                lock(client, utf8("job"))
-                        .acquire()
-                        .close(); // closing the client revokes the idle lease
-            }
-            assertThat(
-                            meters.get("flaredb.request.duration")
-                                    .tags("operation", "LeaseRelease", "result", "ok")
-                                    .timer()
-                                    .count())
-                    .isBetween(1L, splits.size() / 2L);
-        }
     }
 
     @Test

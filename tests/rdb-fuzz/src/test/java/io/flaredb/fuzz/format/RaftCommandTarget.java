@@ -81,10 +81,16 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                                         new CasStep.Put(key, value, ttl),
                                         new CasStep.Swap(value, 0, value, ttl))),
                         new Command.RejectEndedLease(lease),
-                        new Command.GrantLease(0, 9, 1, 2, "user"),
+                        new Command.GrantLease(0, 9, 1, 2, "user", false),
                         new Command.RenewLeases(List.of(lease), "user"),
-                        new Command.RevokeLease(lease, null),
-                        new Command.ExpireLeases(List.of(lease), new Outage(9, 2)),
+                        new Command.RevokeLease(lease, null, false),
+                        new Command.RevokeLease(lease, null, true),
+                        new Command.AddLeaseRanges(
+                                List.of(
+                                        new Command.AddLeaseRanges.Addition(
+                                                lease, List.of(KeyRange.ALL)))),
+                        new Command.DeleteEndedLeases(List.of(lease)),
+                        new Command.ExpireLeases(List.of(lease), new Outage(9, 2), false),
                         new Command.CasBatch(
                                 List.of(
                                         new CasStep.Swap(key, 0, value, ExpiryChange.KEEP),

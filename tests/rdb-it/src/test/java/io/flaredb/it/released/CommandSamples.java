@@ -181,10 +181,18 @@ final class CommandSamples {
                                         TRANSACTION, new CommandResult.Committed(3), List.of(KEY)),
                                 new Command.Finish(TRANSACTION, true),
                                 new Command.DeleteCommitRecords(List.of(TRANSACTION)),
-                                new Command.GrantLease(1, 2, 3, 4, "o"),
+                                new Command.GrantLease(1, 2, 3, 4, "o", false),
                                 new Command.RenewLeases(List.of(LEASE), "o"),
-                                new Command.RevokeLease(LEASE, "o"),
-                                new Command.ExpireLeases(List.of(LEASE), new Outage(2, 1)),
+                                new Command.RevokeLease(LEASE, "o", false),
+                                new Command.ExpireLeases(List.of(LEASE), new Outage(2, 1), false),
+                                new Command.GrantLease(1, 2, 3, 4, "o", true),
+                                new Command.RevokeLease(LEASE, "o", true),
+                                new Command.ExpireLeases(List.of(LEASE), new Outage(2, 1), true),
+                                new Command.AddLeaseRanges(
+                                        List.of(
+                                                new Command.AddLeaseRanges.Addition(
+                                                        LEASE, List.of(RANGE)))),
+                                new Command.DeleteEndedLeases(List.of(LEASE)),
                                 new Command.Extension(
                                         Namespace.of("etcd", "n"),
                                         Command.Extension.Kind.RENEWAL,

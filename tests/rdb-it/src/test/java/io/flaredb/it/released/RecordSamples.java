@@ -55,6 +55,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.rocksdb.ColumnFamilyDescriptor;
 import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.Options;
@@ -101,6 +102,7 @@ final class RecordSamples {
             RecordSamples samples = new RecordSamples(engine, retention);
             samples.writeMetadata();
             samples.writeKeys();
+            samples.writeTrackedLeases();
             samples.writeEtcd();
             samples.split();
             samples.writeTransactions();
@@ -126,7 +128,8 @@ final class RecordSamples {
 
     private void writeKeys() {
         apply(new RaftCommand.MarkWatched());
-        var granted = (CommandResult.LeaseGranted) write(new Command.GrantLease(1, 2, 3, 4, "o"));
+        var granted =
+                (CommandResult.LeaseGranted) write(new Command.GrantLease(1, 2, 3, 4, "o", false));
         write(new Command.RawPut(utf8("raw"), VALUE));
         put("permanent", VALUE, ExpiryChange.KEEP);
         put("expiring", VALUE, new ExpiryChange.After(9));
@@ -145,6 +148,31 @@ final class RecordSamples {
                             NOW_MILLIS,
                             new Command.CasIncrement(utf8("counter"), 1, ExpiryChange.KEEP)));
         }
+    }
+
+    /** Also pins how the state machine widens and joins the ranges of a lease. */
+    private void writeTrackedLeases() {
+        for (String name : List.of("live", "ended")) {
+            var granted =
+                    (CommandResult.LeaseGranted)
+                            write(new Command.GrantLease(2, 2, 9, 9, "o", true));
+            int keys = name.equals("live") ? 4 : 5;
+            for (int i = 0; i < keys; i++) {
+                put(name + "/" + i, VALUE, new ExpiryChange.Attach(granted.leaseId()));
+            }
+            if (name.equals("ended")) {
+                write(new Command.RevokeLease(granted.leaseId(), null, true));
+            }
+        }
+        var crowded =
+                (CommandResult.LeaseGranted) write(new Command.GrantLease(3, 2, 9, 9, "", true));
+        List<KeyRange> ranges =
+                Stream.of("a1", "a2", "b1", "c1")
+                        .map(start -> KeyRange.startingWith(utf8(start + "x".repeat(140))))
+                        .toList();
+        write(
+                new Command.AddLeaseRanges(
+                        List.of(new Command.AddLeaseRanges.Addition(crowded.leaseId(), ranges))));
     }
 
     private void writeEtcd() {

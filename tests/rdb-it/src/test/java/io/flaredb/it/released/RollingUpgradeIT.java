@@ -4,11 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.lease.Lease;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.it.cluster.ReplicaInspector;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
@@ -121,8 +124,16 @@ class RollingUpgradeIT {
         Node third = cluster.node(2);
         int previousVersion = admin.stores().getFirst().version().maxClusterVersion();
 
+        LeaseId revoked = db.leases().grantUnmanaged(Duration.ofHours(1));
+        Lease expiring = db.leases().grant(Duration.ofSeconds(30));
+        List<Bytes> revokedKeys = new ArrayList<>(attachInEachRegion("old", revoked));
+        List<Bytes> expiringKeys = attachInEachRegion("expiring", expiring.id());
+
         upgrade(first);
         exercise(first, second);
+        revokedKeys.addAll(attachInEachRegion("mixed", revoked));
+        awaitDeletion(
+                attachInEachRegion("brief", db.leases().grantUnmanaged(Duration.ofSeconds(10))));
         upgrade(second);
         exercise(third, second);
         assertThat(admin.settings().clusterVersion()).isEqualTo(previousVersion);
@@ -132,10 +143,21 @@ class RollingUpgradeIT {
         restart("rollback after a kill", first, Node::kill, previous);
         assertThat(admin.settings().clusterVersion()).isEqualTo(previousVersion);
 
+        NodeCluster.makeLeader(db, first);
+        revokedKeys.addAll(attachInEachRegion("rolled-back", revoked));
+
         cluster.nodes().forEach(this::upgrade);
         eventually("the latest cluster version")
                 .until(() -> admin.settings().clusterVersion() == ClusterVersion.LATEST);
         steppedWrites.runDuring(load::awaitProgress);
+        NodeCluster.makeLeader(db, first);
+        assertThat(db.leases().inspect(revoked).orElseThrow().keys())
+                .containsExactlyInAnyOrderElementsOf(revokedKeys);
+        db.leases().revoke(revoked);
+        assertThat(revokedKeys).allMatch(key -> db.cas().get(key).isEmpty());
+        assertThat(expiringKeys).allMatch(key -> db.cas().get(key).isPresent());
+        expiring.abandon();
+        awaitDeletion(expiringKeys);
 
         print("checked " + load.stopAndCheck());
         assertThat(problems.all()).isEmpty();
@@ -145,6 +167,20 @@ class RollingUpgradeIT {
                 FlareProcess.start(put, Map.of("FLAREDB_ENDPOINTS", cluster.endpoints()))
                         .awaitExit();
         assertThat(earlierCli.exitCode()).as("%s", earlierCli).isZero();
+    }
+
+    private List<Bytes> attachInEachRegion(String name, LeaseId lease) {
+        List<Bytes> keys =
+                IntStream.range(0, CheckedLoad.REGIONS)
+                        .mapToObj(region -> Bytes.utf8(KeyPool.keyOf(region, "gap-" + name)))
+                        .toList();
+        keys.forEach(key -> db.cas().put(key, key, Expiry.lease(lease)));
+        return keys;
+    }
+
+    private void awaitDeletion(List<Bytes> keys) {
+        eventually("the deletion of the keys of an expired lease")
+                .until(() -> keys.stream().allMatch(key -> db.cas().get(key).isEmpty()));
     }
 
     private void upgrade(Node node) {

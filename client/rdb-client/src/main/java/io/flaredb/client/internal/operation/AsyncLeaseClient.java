@@ -13,6 +13,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.spi.ExpiryMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.client.lease.AsyncLeases;
@@ -41,8 +42,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer)
         implements AsyncLeases {
-    /** Small, because each revocation sends a request to every region. */
-    private static final int CONCURRENT_REVOCATIONS = 16;
+    private static final int CONCURRENT_REVOCATIONS = 64;
 
     /** Knowing a lease's ID allows attaching keys to it. */
     private static final SecureRandom RANDOM = new SecureRandom();
@@ -149,8 +149,8 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
     }
 
     /**
-     * Revokes a lease whose keys are all in a known range, without a request to every region. Other
-     * regions would delete their keys at their next check of the lease.
+     * Revokes a lease whose keys are all in a known range. Before format 19, that saves a request
+     * to every region.
      */
     public CompletableFuture<Void> revoke(LeaseId id, KeyRange keys) {
         return runner.start(
@@ -178,7 +178,7 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
                     LeaseRequests requests = new LeaseRequests(kv, deadline);
                     // The console calls this for its users.
                     return new LeaseScreen(kv, deadline)
-                            .get(List.of(id.bytes()))
+                            .get(List.of(id.bytes()), /* withKeyRanges= */ true)
                             .thenCompose(found -> describe(id, found.get(0), requests, maxKeys));
                 });
     }
@@ -190,9 +190,18 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
         }
         Duration ttl = Duration.ofMillis(status.getTtlMs());
         Duration remaining = Duration.ofMillis(status.getRemainingMs());
-        return requests.keys(id.bytes(), maxKeys)
+        return requests.keys(id.bytes(), keyRangesOf(status), maxKeys)
                 .thenApply(keys ->
                         Optional.of(new LeaseInfo(id, ttl, remaining, status.getOwner(), keys)));
+    }
+
+    /** An earlier release reports no ranges. */
+    private static List<KeyRange> keyRangesOf(LeaseStatus status) {
+        return status.hasKeyRanges()
+                ? Lists.transform(
+                        status.getKeyRanges().getRangesList(),
+                        range -> KvMessageMapper.toRange(range.getStartKey(), range.getEndKey()))
+                : List.of(KeyRange.ALL);
     }
 
     @Override

@@ -13,6 +13,7 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BinaryOperator;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -34,29 +35,38 @@ final class KeyPartitioner {
 
     /** Splits a range into one non-empty part per region, in key order. */
     static CompletableFuture<List<KeyRange>> split(KvSender kv, KeyRange range, Deadline deadline) {
-        return split(kv, range, new ArrayList<>(), deadline);
+        return walk(kv, range, KeyRange::intersect, new ArrayList<>(), deadline);
     }
 
-    private static CompletableFuture<List<KeyRange>> split(
-            KvSender kv, @Nullable KeyRange range, List<KeyRange> parts, Deadline deadline) {
+    /** Returns the whole ranges of the regions that overlap a range, in key order. */
+    static CompletableFuture<List<KeyRange>> regions(
+            KvSender kv, KeyRange range, Deadline deadline) {
+        return walk(kv, range, (_, region) -> region, new ArrayList<>(), deadline);
+    }
+
+    /** Collects one result per region, given the rest of the range and the region's range. */
+    private static CompletableFuture<List<KeyRange>> walk(
+            KvSender kv,
+            @Nullable KeyRange range,
+            BinaryOperator<KeyRange> result,
+            List<KeyRange> results,
+            Deadline deadline) {
         KeyRange remaining = range;
         while (remaining != null && !remaining.isEmpty()) {
             KeyRange current = remaining;
+            Function<RegionRef, @Nullable KeyRange> collect =
+                    region -> {
+                        results.add(result.apply(current, region.range()));
+                        return after(current, current.intersect(region.range()));
+                    };
             CompletableFuture<RegionRef> lookup = kv.locate(current.startInclusive(), deadline);
             if (!Futures.hasSucceeded(lookup)) {
                 return lookup.thenCompose(
-                        region -> split(kv, addPart(current, region, parts), parts, deadline));
+                        region -> walk(kv, collect.apply(region), result, results, deadline));
             }
-            remaining = addPart(current, lookup.join(), parts);
+            remaining = collect.apply(lookup.join());
         }
-        return CompletableFuture.completedFuture(parts);
-    }
-
-    private static @Nullable KeyRange addPart(
-            KeyRange range, RegionRef region, List<KeyRange> parts) {
-        KeyRange part = range.intersect(region.range());
-        parts.add(part);
-        return after(range, part);
+        return CompletableFuture.completedFuture(results);
     }
 
     /** Returns the rest of a range after its first part, or null if there is none. */

@@ -1,6 +1,9 @@
 package io.flaredb.client.internal.operation;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+import static io.flaredb.proto.kv.KeyDeletion.KEY_DELETION_FINISHED;
+import static io.flaredb.proto.kv.KeyDeletion.KEY_DELETION_UNSPECIFIED;
+import static io.flaredb.proto.kv.KeyDeletion.KEY_DELETION_WAITING;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -13,6 +16,7 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.KeyDeletion;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
@@ -27,6 +31,7 @@ import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.ListedLease;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -69,32 +74,39 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
     }
 
     /** Returns the state of each lease. */
-    public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
-        return inOrder(ids, statuses());
+    public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids, boolean withKeyRanges) {
+        return inOrder(ids, statuses(withKeyRanges));
     }
 
     /** Reports the state of each lease as soon as its region has responded. */
-    public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
-        return statuses().readAll(ids, each);
+    public CompletableFuture<Void> get(
+            List<Bytes> ids, boolean withKeyRanges, BiConsumer<Bytes, LeaseStatus> each) {
+        return statuses(withKeyRanges).readAll(ids, each);
     }
 
-    /** Ends a lease without waiting for the deletion of its keys. */
+    /**
+     * Ends a lease. Its region waits a moment for the deletion of the keys, and reports its state.
+     */
     public CompletableFuture<LeaseRevokeResponse> end(Bytes id) {
         var request = LeaseRevokeRequest.newBuilder().setLeaseId(toProto(id)).build();
         return kv.write(
                 KvMethod.LEASE_REVOKE, List.of(id), request, LeaseRequests::outcomeOf, deadline);
     }
 
-    /** Ends a lease, and then deletes its keys in all regions, even if it had already ended. */
+    /** Ends a lease, and waits until its keys are deleted, even if it had already ended. */
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id) {
         return revoke(id, KeyRange.ALL);
     }
 
-    /** Like {@link #revoke(Bytes)}, but waits only for the keys in a range. */
+    /** Like {@link #revoke(Bytes)}, for a lease whose keys are all in a range. */
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
         return Futures.mapFailure(end(id), failure -> releasingOnResolve(id, keys, failure))
                 .thenCompose(response ->
-                        releaseEnded(id, keys, outcomeOf(response)).thenApply(outcome -> response));
+                        releaseEnded(id, keys, response.getKeyDeletion(), outcomeOf(response))
+                                .thenApply(_ ->
+                                        response.toBuilder()
+                                                .setKeyDeletion(KEY_DELETION_FINISHED)
+                                                .build()));
     }
 
     private static WriteOutcome outcomeOf(LeaseRevokeResponse response) {
@@ -117,14 +129,26 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                     return Futures.mapFailure(
                                     unknown.resolveAsync(Runnable::run),
                                     again -> releasingOnResolve(id, keys, again))
-                            .thenCompose(outcome -> resolution.releaseEnded(id, keys, outcome));
+                            .thenCompose(outcome -> resolution.resumeRelease(id, keys, outcome));
                 });
+    }
+
+    /** A revocation that was not applied must not be repeated, because its lease may be live. */
+    private CompletableFuture<WriteOutcome> resumeRelease(
+            Bytes id, KeyRange keys, WriteOutcome outcome) {
+        return releaseEnded(
+                id,
+                keys,
+                outcome instanceof WriteOutcome.Written
+                        ? KEY_DELETION_WAITING
+                        : KEY_DELETION_UNSPECIFIED,
+                outcome);
     }
 
     /** Waits until the lease's keys are deleted, if it has ended, and returns {@code outcome}. */
     private CompletableFuture<WriteOutcome> releaseEnded(
-            Bytes id, KeyRange keys, WriteOutcome outcome) {
-        return release(id, keys)
+            Bytes id, KeyRange keys, KeyDeletion state, WriteOutcome outcome) {
+        return awaitDeletion(id, keys, state)
                 .handle((released, error) -> {
                     if (error == null) {
                         return outcome;
@@ -136,15 +160,40 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                             cause,
                             () ->
                                     new LeaseRequests(kv, deadline.forResolution())
-                                            .releaseEnded(id, keys, outcome));
+                                            .releaseEnded(id, keys, state, outcome));
                 });
     }
 
-    /** Deletes the keys of an ended lease in a range, in all its regions concurrently. */
+    /** The timeout restarts whenever keys have been deleted, so it does not limit their number. */
+    private CompletableFuture<Void> awaitDeletion(Bytes id, KeyRange keys, KeyDeletion state) {
+        return switch (state) {
+            case KEY_DELETION_FINISHED -> CompletableFuture.completedFuture(null);
+            case KEY_DELETION_ADVANCING -> renewed().awaitDeletion(id, keys, KEY_DELETION_WAITING);
+            case KEY_DELETION_WAITING ->
+                    end(id).thenCompose(
+                                    response -> awaitDeletion(id, keys, response.getKeyDeletion()));
+            case KEY_DELETION_UNSPECIFIED, UNRECOGNIZED -> release(id, keys);
+        };
+    }
+
+    private LeaseRequests renewed() {
+        return new LeaseRequests(kv, deadline.renewed());
+    }
+
+    /**
+     * Deletes the keys of an ended lease in all regions of a range concurrently. Each page gets the
+     * full timeout.
+     */
     public CompletableFuture<Void> release(Bytes id, KeyRange range) {
         var request = LeaseReleaseRequest.newBuilder().setLeaseId(toProto(id)).build();
         Function<KeyRange, CompletableFuture<Page<Bytes>>> pages =
-                rest -> readPage(KvMethod.LEASE_RELEASE, request, rest, response -> List.of());
+                rest ->
+                        renewed()
+                                .readPage(
+                                        KvMethod.LEASE_RELEASE,
+                                        request,
+                                        rest,
+                                        response -> List.of());
         return KeyPartitioner.split(kv, range, deadline)
                 .thenCompose(parts ->
                         Futures.forEach(parts, part -> ScanPager.all(pages, part, Long.MAX_VALUE)));
@@ -172,14 +221,21 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                 kv, method, request, range, /* reverse= */ false, entries, deadline);
     }
 
-    /** Reads the first keys of a lease. Each page gets the full timeout. */
-    CompletableFuture<List<Bytes>> keys(Bytes id, int limit) {
-        return ScanPager.all(
-                        rest -> new LeaseRequests(kv, deadline.renewed()).keysPage(id, rest),
-                        KeyRange.ALL,
-                        limit)
-                .thenApply(
-                        keys -> keys.stream().limit(limit).map(KvMessageMapper::toBytes).toList());
+    /** Reads the first keys of a lease within some ranges. Each page gets the full timeout. */
+    CompletableFuture<List<Bytes>> keys(Bytes id, List<KeyRange> ranges, int limit) {
+        List<Bytes> found = new ArrayList<>();
+        CompletableFuture<Void> read = CompletableFuture.completedFuture(null);
+        for (KeyRange range : ranges) {
+            read =
+                    read.thenCompose(_ ->
+                                    ScanPager.all(
+                                            rest -> renewed().keysPage(id, rest),
+                                            range,
+                                            limit - found.size()))
+                            .thenAccept(keys ->
+                                    keys.forEach(key -> found.add(KvMessageMapper.toBytes(key))));
+        }
+        return read.thenApply(_ -> found.stream().limit(limit).toList());
     }
 
     private BatchReader<?, ?, Long> renewals() {
@@ -192,11 +248,11 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                 deadline);
     }
 
-    private BatchReader<?, ?, LeaseStatus> statuses() {
+    private BatchReader<?, ?, LeaseStatus> statuses(boolean withKeyRanges) {
         return new BatchReader<>(
                 kv,
                 KvMethod.LEASE_GET,
-                LeaseGetRequest.getDefaultInstance(),
+                LeaseGetRequest.newBuilder().setWithKeyRanges(withKeyRanges).build(),
                 "lease_ids",
                 (ids, response) -> byId(ids, response.getLeasesList(), List.of()),
                 deadline);

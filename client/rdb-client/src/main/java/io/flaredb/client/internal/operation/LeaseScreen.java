@@ -61,18 +61,19 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
     }
 
     /** Returns the state of each lease. */
-    public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
+    public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids, boolean withKeyRanges) {
         Map<Bytes, LeaseStatus> found = new ConcurrentHashMap<>();
-        return get(ids.stream().distinct().toList(), found::put)
+        return get(ids.stream().distinct().toList(), withKeyRanges, found::put)
                 .thenApply(_ ->
                         ids.stream().map(id -> Objects.requireNonNull(found.get(id))).toList());
     }
 
     /** Reports the state of each of some distinct leases. */
-    public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
+    public CompletableFuture<Void> get(
+            List<Bytes> ids, boolean withKeyRanges, BiConsumer<Bytes, LeaseStatus> each) {
         return screen(
                 ids,
-                passed -> requests().get(passed, each),
+                passed -> requests().get(passed, withKeyRanges, each),
                 absent -> each.accept(absent, LeaseStatus.getDefaultInstance()));
     }
 
@@ -161,7 +162,10 @@ public record LeaseScreen(KvSender kv, Deadline deadline) {
                     }
                 };
         new LeaseRequests(new ContextSender(kv, LeaseScreen::withoutUser), deadline)
-                .get(suspects.stream().flatMap(Neighbors::withDecoys).sorted().toList(), onStatus)
+                .get(
+                        suspects.stream().flatMap(Neighbors::withDecoys).sorted().toList(),
+                        /* withKeyRanges= */ false,
+                        onStatus)
                 .whenComplete((_, error) ->
                         isLive.values().forEach(each -> Futures.complete(each, false, error)));
         return isLive;

@@ -115,7 +115,9 @@ final class LeaseTtlIterator extends AbstractIterator<VersionedEntry> {
     private Map<Bytes, LeaseStatus> readLeases(KvSender kv, List<Bytes> ids) {
         Map<Bytes, LeaseStatus> leases = new ConcurrentHashMap<>();
         FutureWaiter.read(
-                runner.start(deadline -> new LeaseRequests(kv, deadline).get(ids, leases::put)));
+                runner.start(deadline ->
+                        new LeaseRequests(kv, deadline)
+                                .get(ids, /* withKeyRanges= */ false, leases::put)));
         return leases;
     }
 

@@ -10,6 +10,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.consistency.ConsistentReader;
 import io.flaredb.client.internal.consistency.ReadValidator;
 import io.flaredb.client.internal.consistency.SnapshotBatcher;
+import io.flaredb.client.internal.operation.LeaseKeyDeletion;
+import io.flaredb.client.internal.operation.LeaseRangeRequests;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
@@ -39,10 +41,12 @@ import io.flaredb.proto.kv.RequestId;
 import io.grpc.Context;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -235,20 +239,40 @@ public final class BackendClusterClient implements ClusterClient {
 
     @Override
     public CompletableFuture<Void> readLeases(
-            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
-        var requests =
-                new LeaseRequests(new LocalFirstSender(local, backend.coordinationKv()), deadline);
+            Collection<Bytes> leaseIds,
+            boolean withKeyRanges,
+            BiConsumer<Bytes, LeaseStatus> each,
+            Deadline deadline) {
+        var requests = new LeaseRequests(leaseSender(), deadline);
         // The leases of this store must not wait for the routes of the others.
         var groups = leaseIds.stream().collect(partitioningBy(id -> local.findLed(id) != null));
-        return Futures.forEach(groups.values(), ids -> detached(() -> requests.get(ids, each)));
+        return Futures.forEach(
+                groups.values(), ids -> detached(() -> requests.get(ids, withKeyRanges, each)));
     }
 
     @Override
     public CompletableFuture<Void> readLeasesScreened(
             Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
-        var screen =
-                new LeaseScreen(new LocalFirstSender(local, backend.coordinationKv()), deadline);
-        return detached(() -> screen.get(List.copyOf(leaseIds), each));
+        var screen = new LeaseScreen(leaseSender(), deadline);
+        return detached(() -> screen.get(List.copyOf(leaseIds), /* withKeyRanges= */ true, each));
+    }
+
+    @Override
+    public CompletableFuture<Void> addLeaseRanges(
+            Map<Bytes, List<KeyRange>> added, Consumer<Bytes> onEnded, Deadline deadline) {
+        return detached(
+                () -> new LeaseRangeRequests(leaseSender(), deadline).addRanges(added, onEnded));
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, CompletableFuture<Void>>> deleteLeaseKeys(
+            Map<Bytes, List<KeyRange>> ranges, Runnable onProgress, Deadline deadline) {
+        return detached(
+                () -> new LeaseKeyDeletion(leaseSender(), onProgress, deadline).start(ranges));
+    }
+
+    private KvSender leaseSender() {
+        return new LocalFirstSender(local, backend.coordinationKv());
     }
 
     @Override

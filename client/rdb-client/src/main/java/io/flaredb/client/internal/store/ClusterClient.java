@@ -4,6 +4,8 @@ import com.google.common.base.Joiner;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.internal.operation.LeaseKeyDeletion;
+import io.flaredb.client.internal.operation.LeaseRangeRequests;
 import io.flaredb.client.internal.pd.PdChannel;
 import io.flaredb.client.internal.pd.StorePdConnection;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
@@ -30,10 +32,12 @@ import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -156,11 +160,25 @@ public interface ClusterClient extends AutoCloseable {
      * @return completes after all regions; fails if any lease could not be read
      */
     CompletableFuture<Void> readLeases(
-            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline);
+            Collection<Bytes> leaseIds,
+            boolean withKeyRanges,
+            BiConsumer<Bytes, LeaseStatus> each,
+            Deadline deadline);
 
-    /** Like {@link #readLeases} for distinct IDs, but reveals no region boundary through them. */
+    /**
+     * Like {@link #readLeases} for distinct IDs and with key ranges, but reveals no region boundary
+     * through them.
+     */
     CompletableFuture<Void> readLeasesScreened(
             Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline);
+
+    /** See {@link LeaseRangeRequests#addRanges}. */
+    CompletableFuture<Void> addLeaseRanges(
+            Map<Bytes, List<KeyRange>> added, Consumer<Bytes> onEnded, Deadline deadline);
+
+    /** See {@link LeaseKeyDeletion#start}. */
+    CompletableFuture<Map<Bytes, CompletableFuture<Void>>> deleteLeaseKeys(
+            Map<Bytes, List<KeyRange>> ranges, Runnable onProgress, Deadline deadline);
 
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
 

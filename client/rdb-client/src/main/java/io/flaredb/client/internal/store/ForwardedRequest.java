@@ -124,12 +124,12 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Tim
             case LeaseGrantRequest grant -> leases.grant(idPrefix(grant), grant.getTtlMs());
             case LeaseKeepAliveRequest keepAlive ->
                     new ForwardedRenewal(keepAlive).send(leases::keepAlive, deadline, timer);
-            // A client that follows routes deletes the keys itself, in the range that it needs.
+            // A client that follows routes waits for the keys itself.
             case LeaseRevokeRequest revoke when KvMethod.isInGap(revoke.getContext()) ->
                     leases.end(toBytes(revoke.getLeaseId()));
             case LeaseRevokeRequest revoke -> leases.revoke(toBytes(revoke.getLeaseId()));
             case LeaseGetRequest get ->
-                    leases.get(toKeys(get.getLeaseIdsList()))
+                    leases.get(toKeys(get.getLeaseIdsList()), get.getWithKeyRanges())
                             .thenApply(found ->
                                     LeaseGetResponse.newBuilder().addAllLeases(found).build());
             case LeaseListRequest list ->

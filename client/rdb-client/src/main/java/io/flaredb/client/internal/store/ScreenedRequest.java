@@ -13,6 +13,7 @@ import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.KeyDeletion;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseEnded;
 import io.flaredb.proto.kv.LeaseGetRequest;
@@ -61,7 +62,7 @@ record ScreenedRequest(ForwardedRequest forwarded) {
 
     private CompletableFuture<LeaseGetResponse> get(LeaseGetRequest request) {
         List<Bytes> ids = request.getLeaseIdsList().stream().map(KvMessageMapper::toBytes).toList();
-        return screen().get(ids)
+        return screen().get(ids, request.getWithKeyRanges())
                 .thenApply(found -> LeaseGetResponse.newBuilder().addAllLeases(found).build());
     }
 
@@ -145,7 +146,11 @@ record ScreenedRequest(ForwardedRequest forwarded) {
             var leases = new LeaseRequests(forwarded.kv(), forwarded.deadline());
             return KvMethod.isInGap(request.getContext())
                     ? CompletableFuture.completedFuture(response)
-                    : Futures.thenReturn(leases.release(id, KeyRange.ALL), response);
+                    : Futures.thenReturn(
+                            leases.release(id, KeyRange.ALL),
+                            response.toBuilder()
+                                    .setKeyDeletion(KeyDeletion.KEY_DELETION_FINISHED)
+                                    .build());
         });
     }
 

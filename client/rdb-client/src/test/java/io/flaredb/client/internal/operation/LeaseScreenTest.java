@@ -40,7 +40,7 @@ class LeaseScreenTest {
     void everyRegionOfTheFirstByteReadsAsManyIds() {
         List.of("ada@mike", "adele", "b").forEach(key -> boundaries.add(Bytes.utf8(key)));
 
-        assertThat(screen.get(ids("ada@zzzz", 500)).join())
+        assertThat(screen.get(ids("ada@zzzz", 500), false).join())
                 .hasSize(500)
                 .containsOnly(LeaseStatus.getDefaultInstance());
 
@@ -51,7 +51,7 @@ class LeaseScreenTest {
     void idsWithoutABoundaryInTheirFirstByteNeedNoDecoys() {
         boundaries.add(Bytes.utf8("ada@mike"));
 
-        assertThat(screen.get(ids("zzzzzzzz", 500)).join()).hasSize(500);
+        assertThat(screen.get(ids("zzzzzzzz", 500), false).join()).hasSize(500);
 
         assertThat(requestSizes).containsExactly(500);
     }
@@ -60,7 +60,7 @@ class LeaseScreenTest {
     void requestThatNeedsTooManyDecoysIsRejectedWithoutARead() {
         IntStream.range(0, 10).forEach(i -> boundaries.add(Bytes.utf8("a" + i)));
 
-        assertThat(Futures.failureOf(screen.get(ids("ada@zzzz", 10_000))))
+        assertThat(Futures.failureOf(screen.get(ids("ada@zzzz", 10_000), false)))
                 .isInstanceOf(InvalidRequestException.class);
         assertThat(requestSizes).isEmpty();
     }

@@ -130,7 +130,7 @@ final class LeaseActions {
     CompletableFuture<?> read(SimulatedClient client, List<LeaseHistory> chosen) {
         long sentNanos = world.nowNanos();
         return requests(client)
-                .get(idsOf(chosen))
+                .get(idsOf(chosen), /* withKeyRanges= */ false)
                 .thenAccept(statuses -> {
                     process.trace(
                             "remaining time of "

@@ -10,6 +10,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.operation.LeaseKeyDeletion;
+import io.flaredb.client.internal.operation.LeaseRangeRequests;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.spi.CrossRegionException;
@@ -39,6 +41,7 @@ import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.Optional;
@@ -49,6 +52,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -487,12 +491,30 @@ public final class SimulatedClient implements ClusterClient {
 
     @Override
     public CompletableFuture<Void> readLeases(
-            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+            Collection<Bytes> leaseIds,
+            boolean withKeyRanges,
+            BiConsumer<Bytes, LeaseStatus> each,
+            Deadline deadline) {
         // The lease can end before its reader acts on the result.
         long delayNanos = world.chance(0.1) ? world.between(MILLISECOND, 2 * SECOND) : 0;
         return new LeaseRequests(new SimulatedSender(this), deadline)
-                .get(List.copyOf(leaseIds), each)
+                .get(List.copyOf(leaseIds), withKeyRanges, each)
                 .thenRunAsync(() -> {}, task -> process.after(delayNanos, task));
+    }
+
+    @Override
+    public CompletableFuture<Void> addLeaseRanges(
+            Map<Bytes, List<KeyRange>> added, Consumer<Bytes> onEnded, Deadline deadline) {
+        long delayNanos = world.chance(0.1) ? world.between(MILLISECOND, 2 * SECOND) : 0;
+        return new LeaseRangeRequests(new SimulatedSender(this), deadline)
+                .addRanges(new TreeMap<>(added), onEnded)
+                .thenRunAsync(() -> {}, task -> process.after(delayNanos, task));
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, CompletableFuture<Void>>> deleteLeaseKeys(
+            Map<Bytes, List<KeyRange>> ranges, Runnable onProgress, Deadline deadline) {
+        return new LeaseKeyDeletion(new SimulatedSender(this), onProgress, deadline).start(ranges);
     }
 
     @Override

@@ -81,7 +81,7 @@ public final class SimulatedStore {
                         .withWatchLimits(cluster.watchLimits)
                         .withConsistencyCheckPeriod(cluster.checkPeriod)
                         .withLeaseReads(cluster.raft.settings().leaseReads())
-                        .withAttachmentIndexBytes((int) world.limit(1, 1_000, 1 << 20))
+                        .withLeaseReleaseBytes(world.limit(1, 4_000, 1 << 20))
                         .withInitialRegions(cluster.initialRegions);
         node =
                 StoreNode.open(
