@@ -100,8 +100,11 @@ class EngineLogStorageTest {
         LogEntry large = entry(1, 5, LARGE_BYTES);
         assertThat(log.appendEntry(large)).isTrue();
         engine.close();
-        assertThat(log.getEntry(1)).extracting(LogEntry::getData).isSameAs(large.getData());
-        Reference.reachabilityFence(large);
+        try {
+            assertThat(log.getEntry(1)).extracting(LogEntry::getData).isSameAs(large.getData());
+        } finally {
+            Reference.reachabilityFence(large);
+        }
     }
 
     /** A store has up to 1,024 such caches. */

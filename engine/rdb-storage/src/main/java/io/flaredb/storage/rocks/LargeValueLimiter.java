@@ -55,7 +55,7 @@ public final class LargeValueLimiter {
     LargeValueLimiter(RocksStore store, long budgetBytes) {
         this.store = store;
         this.budgetBytes = budgetBytes;
-        this.scanBudgetKib = Math.clamp(budgetBytes / ITERATORS * 2 >> 10, 1, Integer.MAX_VALUE);
+        this.scanBudgetKib = Math.clamp(budgetBytes / ITERATORS * 2 / 1_024, 1, Integer.MAX_VALUE);
         this.scanKib = new Semaphore(scanBudgetKib, /* fair= */ true);
     }
 
