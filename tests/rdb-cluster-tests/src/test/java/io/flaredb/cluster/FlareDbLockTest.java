@@ -28,7 +28,6 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -115,14 +114,7 @@ class FlareDbLockTest {
                         () -> {
                             assertThat(lock.tryLock()).isFalse();
                             assertThat(lock.tryLock(Long.MIN_VALUE, TimeUnit.DAYS)).isFalse();
-                            // A busy machine can leave the attempt without a response.
-                            Awaitility.await()
-                                    .atMost(Duration.ofMinutes(1))
-                                    .pollInSameThread()
-                                    .ignoreException(UnavailableException.class)
-                                    .until(
-                                            () -> lock.tryLock(50, TimeUnit.MILLISECONDS),
-                                            acquired -> !acquired);
+                            assertThat(lock.tryLock(50, TimeUnit.MILLISECONDS)).isFalse();
                         })
                 .join();
         holder.unlock();

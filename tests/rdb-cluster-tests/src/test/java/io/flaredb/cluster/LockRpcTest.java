@@ -132,7 +132,7 @@ class LockRpcTest {
 
         assertThat(locks.acquire(request().setTimeoutMs(0).build()).hasLock()).isFalse();
         assertThat(locks.acquire(request().setTimeoutMs(200).build()).hasLock()).isFalse();
-        assertThat(waiters()).isZero();
+        awaitWaiters(0);
     }
 
     @Test
@@ -282,6 +282,19 @@ class LockRpcTest {
             cluster.restart(() ->
                     assertThatThrownBy(() -> stub.acquire(request().build()))
                             .hasMessageContainingAll("UNAVAILABLE", "cannot acquire lock"));
+        }
+        locks = FlareLockGrpc.newBlockingStub(connect(cluster.storeAddress()));
+        await().ignoreExceptions()
+                .until(() -> locks.acquire(request().setTimeoutMs(0).build()).hasLock());
+    }
+
+    @Test
+    void timeoutEndsTheCallWhileTheClusterDoesNotRespond() {
+        try (StoreServer gateway = startGateway("waiting", LocalCluster.DEFAULTS)) {
+            var stub = FlareLockGrpc.newBlockingStub(connect(gateway.address().toString()));
+            AcquireLockRequest timed = request().setTimeoutMs(1).build();
+
+            cluster.restart(() -> assertThat(stub.acquire(timed).hasLock()).isFalse());
         }
         locks = FlareLockGrpc.newBlockingStub(connect(cluster.storeAddress()));
         await().ignoreExceptions()
@@ -469,7 +482,8 @@ class LockRpcTest {
                         "test",
                         change -> {},
                         key -> {},
-                        cancellation);
+                        cancellation)
+                .response();
     }
 
     private void putKeys(int count, IntFunction<String> suffix) {

@@ -90,10 +90,17 @@ abstract class ContenderCommand extends ClientCommand {
         Optional<T> within(Duration timeout) throws InterruptedException;
     }
 
-    /** Starts without waiting, because connecting can take longer than a short {@code --wait}. */
+    /**
+     * Starts and ends with an attempt that does not wait. Only such an attempt distinguishes a
+     * taken lock from a slow connection or an outage.
+     */
     final <T> Optional<T> acquire(Attempt<T> attempt) throws InterruptedException {
         Optional<T> first = attempt.within(Duration.ZERO);
-        return first.isPresent() || wait.isZero() ? first : attempt.within(wait);
+        if (first.isPresent() || wait.isZero()) {
+            return first;
+        }
+        Optional<T> awaited = attempt.within(wait);
+        return awaited.isPresent() ? awaited : attempt.within(Duration.ZERO);
     }
 
     static CompletableFuture<Void> lossOf(HeldLock held) {

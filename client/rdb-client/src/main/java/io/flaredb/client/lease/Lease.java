@@ -46,8 +46,9 @@ public interface Lease extends AutoCloseable {
     CompletableFuture<Void> closeAsync();
 
     /**
-     * Stops renewing the lease and revokes it, which deletes its keys. If the revocation fails, the
-     * lease expires instead; call {@link Leases#revoke} to see such a failure. Idempotent.
+     * Stops renewing the lease and revokes it, which deletes its keys. The revocation has the
+     * timeout of the client or view that has returned this lease. If it fails, the lease expires
+     * instead; call {@link Leases#revoke} to see such a failure. Idempotent.
      */
     @Override
     void close();

@@ -41,9 +41,10 @@ public interface DistributedLock {
      * <p>If the cluster responds later than that, the client leaves the queue or releases the lock
      * in the background.
      *
-     * @return empty if the lock was not free within the timeout
-     * @throws UnavailableException if a request has failed, or if the cluster has not responded to
-     *     the first attempt in time
+     * @return empty if the lock was not acquired in time, because it was taken or because the
+     *     cluster was slow
+     * @throws UnavailableException if a request has failed or exceeded the client's timeout, and
+     *     the cluster has not recovered when the call ends
      */
     Optional<HeldLock> tryAcquire(Duration timeout) throws InterruptedException;
 

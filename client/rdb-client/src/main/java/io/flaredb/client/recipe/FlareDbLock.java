@@ -22,8 +22,9 @@ public interface FlareDbLock extends Lock {
      * Waits for other holders for at most the given time, like {@link DistributedLock#tryAcquire}.
      * {@link #tryLock()} makes one attempt, within the client's timeout.
      *
-     * @throws io.flaredb.client.UnavailableException if a request has failed, or if the cluster has
-     *     not responded to the first attempt in time
+     * @return false if the time has elapsed, also while a request was in flight
+     * @throws io.flaredb.client.UnavailableException if a request has failed or exceeded the
+     *     client's timeout, and the cluster has not recovered when the call ends
      */
     @Override
     boolean tryLock(long time, TimeUnit unit) throws InterruptedException;

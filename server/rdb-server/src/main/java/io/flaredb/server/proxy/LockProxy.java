@@ -26,8 +26,10 @@ import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.request.Responder;
 import io.grpc.Context;
 import java.net.InetSocketAddress;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -101,18 +103,26 @@ public final class LockProxy {
         }
         var views = viewMemory.newReservation(caller.userName());
         waiters.incrementAndGet();
+        // A request that has timed out uses its memory until it has left the queue.
+        var finished = new AtomicReference<>(CompletableFuture.allOf());
         run(
-                () ->
-                        locks.acquire(
-                                request,
-                                KvProxy.userOf(caller),
-                                describe(caller),
-                                change -> resize(views, change),
-                                name -> authorizer.requireReadWrite("LockAcquire", caller, name),
-                                cancellation),
+                () -> {
+                    var acquisition =
+                            locks.acquire(
+                                    request,
+                                    KvProxy.userOf(caller),
+                                    describe(caller),
+                                    change -> resize(views, change),
+                                    name ->
+                                            authorizer.requireReadWrite(
+                                                    "LockAcquire", caller, name),
+                                    cancellation);
+                    finished.set(acquisition.finished());
+                    return acquisition.response();
+                },
                 () -> {
                     waiters.decrementAndGet();
-                    reserved.close();
+                    Objects.requireNonNull(finished.get()).thenRun(reserved::close);
                 },
                 responder);
     }

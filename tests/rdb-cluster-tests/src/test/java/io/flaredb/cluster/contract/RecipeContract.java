@@ -13,7 +13,6 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.lease.Lease;
@@ -31,7 +30,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -269,7 +267,7 @@ abstract class RecipeContract {
         try (HeldLock held = lock(db, name).tryAcquire(Duration.ZERO).orElseThrow()) {
             assertThat(other.tryAcquire(Duration.ZERO)).isEmpty();
             assertThat(keysOf(name)).containsExactly(name);
-            awaitEmpty(() -> other.tryAcquire(Duration.ofMillis(100)));
+            assertThat(other.tryAcquire(Duration.ofMillis(100))).isEmpty();
             awaitTrue(() -> keysOf(name).equals(List.of(name)));
             assertThat(held.isHeld()).isTrue();
         }
@@ -536,17 +534,6 @@ abstract class RecipeContract {
 
     static <T> T result(Future<T> future) throws Exception {
         return future.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);
-    }
-
-    /** Repeats a timed attempt, which a busy machine can leave without a response. */
-    static void awaitEmpty(Callable<Optional<HeldLock>> attempt) {
-        Optional<HeldLock> held =
-                Awaitility.await()
-                        .atMost(DEADLINE)
-                        .ignoreException(UnavailableException.class)
-                        .until(attempt, _ -> true);
-        held.ifPresent(HeldLock::close);
-        assertThat(held).isEmpty();
     }
 
     static void awaitTrue(Callable<Boolean> condition) {

@@ -2,6 +2,7 @@ package io.flaredb.cluster.contract;
 
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
@@ -19,6 +20,7 @@ import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.recipe.RecipeClient;
 import io.flaredb.client.internal.recipe.RecipeResources;
+import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.recipe.DistributedLock;
@@ -40,6 +42,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -154,7 +157,9 @@ class RemoteRecipeTest extends RecipeContract {
             try {
                 awaitTrue(() -> keysOf(name).size() == 5);
                 first.close();
-                awaitEmpty(() -> lock(db, name).tryAcquire(Duration.ofMillis(200)));
+                Optional<HeldLock> barger = lock(db, name).tryAcquire(Duration.ofMillis(200));
+                barger.ifPresent(HeldLock::close);
+                assertThat(barger).isEmpty();
                 assertThat(acquisitions).hasValue(0);
             } finally {
                 stop.set(true);
@@ -266,16 +271,25 @@ class RemoteRecipeTest extends RecipeContract {
 
     /** The client's own timeout exceeds that of the test. */
     @Test
-    void theTimeoutOfAnAttemptEndsItDuringAnOutage() throws Exception {
+    void aTimedAttemptWithoutAResponseReturnsNoLock() throws Exception {
         Recipes recipes = patientClient().recipes();
         Duration timeout = Duration.ofMillis(50);
         recipes.lock("outage/pooled-lease", LONG_TTL).acquire().close();
 
-        assertUnavailableDuringAnOutage(
-                () -> recipes.lock("outage/pooled-lease", LONG_TTL).tryAcquire(timeout),
-                () -> recipes.lock("outage/new-lease").tryAcquire(timeout),
-                () -> recipes.reentrantLock("outage/reentrant").tryLock(1, TimeUnit.NANOSECONDS),
-                () -> recipes.election("outage/election").tryCampaign("a", timeout));
+        cluster.restart(() ->
+                assertThatCode(
+                                () -> {
+                                    var pooled = recipes.lock("outage/pooled-lease", LONG_TTL);
+                                    assertThat(pooled.tryAcquire(timeout)).isEmpty();
+                                    assertThat(recipes.lock("outage/new-lease").tryAcquire(timeout))
+                                            .isEmpty();
+                                    var reentrant = recipes.reentrantLock("outage/reentrant");
+                                    assertThat(reentrant.tryLock(1, TimeUnit.NANOSECONDS))
+                                            .isFalse();
+                                    var election = recipes.election("outage/election");
+                                    assertThat(election.tryCampaign("a", timeout)).isEmpty();
+                                })
+                        .doesNotThrowAnyException());
 
         awaitTrue(() -> keysOf(utf8("outage/")).isEmpty());
     }
@@ -321,6 +335,22 @@ class RemoteRecipeTest extends RecipeContract {
     }
 
     @Test
+    void closingALeaseEndsByTheTimeoutOfItsView() {
+        FlareDb view = patientClient().withTimeout(Duration.ofSeconds(2));
+        List<Lease> leases = new ArrayList<>();
+        Awaitility.await()
+                .atMost(Duration.ofMinutes(1))
+                .ignoreExceptionsInstanceOf(FlareDbException.class)
+                .until(() -> leases.add(view.leases().grant(LONG_TTL)));
+        leases.add(view.leases().keepAlive(db.leases().grantUnmanaged(LONG_TTL)));
+
+        cluster.restart(() -> {
+            var closed = leases.stream().map(Lease::closeAsync).toList();
+            awaitTrue(() -> closed.stream().allMatch(Future::isDone));
+        });
+    }
+
+    @Test
     void releasesALockWhoseGrantArrivesAfterTheTimeout() throws Exception {
         Bytes name = utf8("late-grant");
         CompletableFuture<Void> written = new CompletableFuture<>();
@@ -351,8 +381,7 @@ class RemoteRecipeTest extends RecipeContract {
             var attempt =
                     locksOf(recipes).async().lock(name, LONG_TTL).tryAcquire(Duration.ofNanos(1));
 
-            assertThatThrownBy(() -> result(attempt))
-                    .hasCauseInstanceOf(UnavailableException.class);
+            assertThat(result(attempt)).isEmpty();
             assertThat(keysOf(name)).containsExactly(name);
             timedOut.complete(null);
 

@@ -130,10 +130,11 @@ public final class LeaseRenewer implements AutoCloseable {
      * Starts renewing a lease.
      *
      * @param sentAt the time before its grant or its last successful renewal was sent
+     * @param closeTimeout the timeout of the revocation when the lease is closed
      */
-    public Lease manage(LeaseId id, Duration ttl, long sentAt) {
+    public Lease manage(LeaseId id, Duration ttl, long sentAt, Duration closeTimeout) {
         synchronized (lock) {
-            ManagedLease lease = new ManagedLease(id, ttl, nextSequence++);
+            ManagedLease lease = new ManagedLease(id, ttl, closeTimeout, nextSequence++);
             if (closed) {
                 lease.state = State.TIMED_OUT;
             } else {
@@ -314,6 +315,7 @@ public final class LeaseRenewer implements AutoCloseable {
         private final LeaseId id;
         private final long ttlNanos;
         private final long gridNanos;
+        private final Duration closeTimeout;
         private final long sequence;
         private final List<Runnable> lossCallbacks = new ArrayList<>(0);
         private State state = State.IDLE;
@@ -324,10 +326,11 @@ public final class LeaseRenewer implements AutoCloseable {
         /** Null until the lease is closed or abandoned. */
         private @Nullable CompletableFuture<Void> closing;
 
-        ManagedLease(LeaseId id, Duration ttl, long sequence) {
+        ManagedLease(LeaseId id, Duration ttl, Duration closeTimeout, long sequence) {
             this.id = id;
             this.ttlNanos = ttl.toNanos();
             this.gridNanos = Long.highestOneBit(Math.min(ttlNanos / GRID_DIVISOR, MAX_GRID_NANOS));
+            this.closeTimeout = closeTimeout;
             this.sequence = sequence;
         }
 
@@ -428,7 +431,7 @@ public final class LeaseRenewer implements AutoCloseable {
             dispatch(callbacks);
             if (revoke && mayExist) {
                 transport
-                        .revoke(id)
+                        .revoke(id, closeTimeout)
                         .exceptionally(expiresInstead -> null)
                         .thenAccept(done::complete);
             } else {

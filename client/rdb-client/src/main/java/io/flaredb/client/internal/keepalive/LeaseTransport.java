@@ -23,5 +23,6 @@ public interface LeaseTransport {
     /** Renews distinct leases. A slow region does not delay the results of the other regions. */
     void renew(List<LeaseId> ids, Duration timeout, RenewalListener listener);
 
-    CompletableFuture<Void> revoke(LeaseId id);
+    /** Revokes a lease. The timeout applies to each step of deleting its keys. */
+    CompletableFuture<Void> revoke(LeaseId id, Duration timeout);
 }

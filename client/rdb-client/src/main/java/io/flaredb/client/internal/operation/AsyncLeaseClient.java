@@ -117,13 +117,14 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
      */
     private CompletableFuture<Lease> manage(
             LeaseId id, Duration ttl, long sentAt, Deadline deadline) {
+        Duration timeout = Duration.ofNanos(deadline.timeoutNanos());
         if (!renewer.isDue(ttl, sentAt)) {
-            return CompletableFuture.completedFuture(renewer.manage(id, ttl, sentAt));
+            return CompletableFuture.completedFuture(renewer.manage(id, ttl, sentAt, timeout));
         }
         long resentAt = renewer.now();
         return sendRenewal(id, deadline)
                 .handle((renewed, error) ->
-                        renewer.manage(id, ttl, error == null ? resentAt : sentAt));
+                        renewer.manage(id, ttl, error == null ? resentAt : sentAt, timeout));
     }
 
     @Override

@@ -97,12 +97,13 @@ public final class KeepAliveSender implements LeaseTransport {
     }
 
     @Override
-    public CompletableFuture<Void> revoke(LeaseId id) {
-        return runner.start(
-                "lease_revoke",
-                deadline ->
-                        new LeaseRequests(kv, deadline)
-                                .revoke(id.bytes())
-                                .thenAccept(response -> {}));
+    public CompletableFuture<Void> revoke(LeaseId id, Duration timeout) {
+        return runner.withTimeout(() -> timeout)
+                .start(
+                        "lease_revoke",
+                        deadline ->
+                                new LeaseRequests(kv, deadline)
+                                        .revoke(id.bytes())
+                                        .thenAccept(response -> {}));
     }
 }

@@ -159,7 +159,7 @@ record AsyncRecipeClient(
                         requestTimeout,
                         LockRequest.OnOutage.REJOIN);
         CompletableFuture<T> result =
-                deliver(request.startBounded(), mapper, held -> held.ifPresent(LockHold::release));
+                deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
         result.whenComplete((value, error) -> request.cancel());
         return result;
     }

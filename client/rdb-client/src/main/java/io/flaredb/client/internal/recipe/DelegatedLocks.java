@@ -131,7 +131,17 @@ public final class DelegatedLocks {
     }
 
     /**
-     * Waits for a lock. The future completes when the request has the lock or has left the queue.
+     * A call that waits for a lock.
+     *
+     * @param response completes at the latest shortly after the call's timeout
+     * @param finished completes when the request has the lock or has left the queue, which may be
+     *     after the response
+     */
+    public record Acquisition(
+            CompletableFuture<AcquireLockResponse> response, CompletableFuture<Void> finished) {}
+
+    /**
+     * Waits for a lock.
      *
      * @param process describes the caller in the value of a lock
      * @param viewMemory receives each change of the size of the user's views in bytes. If it
@@ -140,7 +150,7 @@ public final class DelegatedLocks {
      *     the user, so no region checks that.
      * @param cancellation ends the wait, and releases a lock that is acquired meanwhile
      */
-    public CompletableFuture<AcquireLockResponse> acquire(
+    public Acquisition acquire(
             AcquireLockRequest call,
             RegionContext user,
             String process,
@@ -172,28 +182,30 @@ public final class DelegatedLocks {
                         LockRequest.OnOutage.FAIL);
         CompletableFuture<Optional<LockHold>> acquired = request.start();
         cancellation.thenRun(Context.ROOT.wrap(request::cancel));
-        return acquired.thenApplyAsync(
-                held -> {
-                    try {
-                        if (cancellation.isDone()) {
-                            throw new UnavailableException(
-                                    "the caller stopped waiting for lock " + keys.name());
-                        }
-                        permissionCheck.accept(keys.name());
-                    } catch (RuntimeException e) {
-                        held.map(LockHold::detach).ifPresent(manager.leases::discard);
-                        throw e;
-                    }
-                    var response = AcquireLockResponse.newBuilder();
-                    held.ifPresent(hold ->
-                            response.setToken(hold.token())
-                                    .getLockBuilder()
-                                    .setName(call.getName())
-                                    .setToken(hold.token())
-                                    .setLeaseId(toProto(hold.detach().id().bytes())));
-                    return response.build();
-                },
-                manager.loop::execute);
+        CompletableFuture<AcquireLockResponse> responded =
+                acquired.thenApplyAsync(
+                        held -> {
+                            try {
+                                if (cancellation.isDone()) {
+                                    throw new UnavailableException(
+                                            "the caller stopped waiting for lock " + keys.name());
+                                }
+                                permissionCheck.accept(keys.name());
+                            } catch (RuntimeException e) {
+                                held.map(LockHold::detach).ifPresent(manager.leases::discard);
+                                throw e;
+                            }
+                            var response = AcquireLockResponse.newBuilder();
+                            held.ifPresent(hold ->
+                                    response.setToken(hold.token())
+                                            .getLockBuilder()
+                                            .setName(call.getName())
+                                            .setToken(hold.token())
+                                            .setLeaseId(toProto(hold.detach().id().bytes())));
+                            return response.build();
+                        },
+                        manager.loop::execute);
+        return new Acquisition(responded, request.finished());
     }
 
     /**

@@ -37,7 +37,7 @@ final class LockConfirmer implements LeaseTransport {
     /** Returns the confirmation of a lock that was just acquired. Closing it does not block. */
     Lease start(LockHold hold, LeaseId id, Duration ttl) {
         holds.put(id, hold);
-        return schedule.manage(id, ttl, schedule.now());
+        return schedule.manage(id, ttl, schedule.now(), Duration.ZERO);
     }
 
     @Override
@@ -60,7 +60,7 @@ final class LockConfirmer implements LeaseTransport {
     }
 
     @Override
-    public CompletableFuture<Void> revoke(LeaseId id) {
+    public CompletableFuture<Void> revoke(LeaseId id, Duration timeout) {
         holds.remove(id);
         return CompletableFuture.completedFuture(null);
     }

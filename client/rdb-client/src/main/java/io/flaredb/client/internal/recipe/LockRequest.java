@@ -40,9 +40,8 @@ import org.jspecify.annotations.Nullable;
  * <p>At most one operation is in flight. After a write with an unknown outcome, the request revokes
  * its lease, which removes any key that it may have written, and starts again.
  *
- * <p>A {@linkplain #startBounded bounded} request can end the caller's wait while an operation is
- * in flight. It then leaves the queue in the background, and releases the lock if it has acquired
- * it.
+ * <p>The timeout can end the caller's wait while an operation is in flight. The request then leaves
+ * the queue in the background, and releases the lock if it has acquired it.
  */
 final class LockRequest implements LockManager.Contender {
     private static final ScanOptions LAST_KEY =
@@ -144,6 +143,7 @@ final class LockRequest implements LockManager.Contender {
 
     private final OnOutage onOutage;
     private final CompletableFuture<Optional<LockHold>> result = new CompletableFuture<>();
+    private final CompletableFuture<Void> finished = new CompletableFuture<>();
     private final Backoff backoff =
             new Backoff(TimeUnit.MILLISECONDS.toNanos(20), TimeUnit.SECONDS.toNanos(1));
 
@@ -184,25 +184,15 @@ final class LockRequest implements LockManager.Contender {
 
     /**
      * Starts the request. The future completes on the loop, when the request has the lock or has
-     * left the queue. May be called on any thread.
+     * left the queue, and at the latest shortly after the timeout. A single attempt has the timeout
+     * of any other call. May be called on any thread.
      */
     CompletableFuture<Optional<LockHold>> start() {
-        return start(NO_TIMEOUT);
-    }
-
-    /**
-     * Like {@link #start()}, but the future also completes if the cluster has not responded shortly
-     * after the timeout. A single attempt has the timeout of any other call.
-     */
-    CompletableFuture<Optional<LockHold>> startBounded() {
         long callNanos = callTimeout.toNanos();
-        return start(
+        long limitNanos =
                 timeoutNanos <= 0
                         ? callNanos
-                        : LongMath.saturatedAdd(timeoutNanos, Math.min(GRACE_NANOS, callNanos)));
-    }
-
-    private CompletableFuture<Optional<LockHold>> start(long limitNanos) {
+                        : LongMath.saturatedAdd(timeoutNanos, Math.min(GRACE_NANOS, callNanos));
         manager.loop.execute(() -> {
             if (!manager.add(this)) {
                 onClientClosed();
@@ -219,10 +209,15 @@ final class LockRequest implements LockManager.Contender {
         return result;
     }
 
+    /** Returns a future that completes when the request has stopped, also in the background. */
+    CompletableFuture<Void> finished() {
+        return finished;
+    }
+
     private void stopWaiting(long waitedNanos) {
         if (outage != null) {
             result.completeExceptionally(unavailable(outage));
-        } else if (wait == Wait.UNTIL_TIMEOUT || wait.isOver()) { // it has found the lock taken
+        } else if (timeoutNanos > 0) { // a slow response is not a failure
             result.complete(Optional.empty());
         } else {
             String reason =
@@ -550,6 +545,7 @@ final class LockRequest implements LockManager.Contender {
         retry.cancel();
         unsubscribe();
         manager.remove(this);
+        finished.complete(null);
     }
 
     private void unsubscribe() {

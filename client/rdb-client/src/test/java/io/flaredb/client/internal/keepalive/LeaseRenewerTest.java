@@ -57,7 +57,7 @@ class LeaseRenewerTest {
                         }
 
                         @Override
-                        public CompletableFuture<Void> revoke(LeaseId id) {
+                        public CompletableFuture<Void> revoke(LeaseId id, Duration timeout) {
                             revoked.add(id);
                             return CompletableFuture.failedFuture(
                                     new IllegalStateException("unavailable"));
@@ -213,7 +213,7 @@ class LeaseRenewerTest {
 
     private Lease grant(Duration ttl) {
         Lease lease =
-                renewer.manage(LeaseId.parse("%032x".formatted(nextId++)), ttl, renewer.now());
+                renewer.manage(LeaseId.parse("%032x".formatted(nextId++)), ttl, renewer.now(), ttl);
         lease.onLost(losses::incrementAndGet);
         return lease;
     }
