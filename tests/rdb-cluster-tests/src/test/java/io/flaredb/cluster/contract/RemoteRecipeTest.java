@@ -45,6 +45,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -407,6 +408,31 @@ class RemoteRecipeTest extends RecipeContract {
         }
     }
 
+    @Test
+    void uncontendedHolderWatchesAllKeysAndNarrowsItsWatchIfTheQueueIsLong() throws Exception {
+        Bytes name = utf8("narrowed");
+        DeferredWatches watches = new DeferredWatches(db.watches().async());
+        try (Timer timer = new Timer("narrowed");
+                Lease waiters = db.leases().grant(LONG_TTL)) {
+            RecipeResources recipes = recipes(db, watches, timer);
+            HeldLock held = locksOf(recipes).lock(name, LONG_TTL).acquire();
+            Bytes last = name;
+            for (int ticket = 1; ticket <= 40; ticket++) {
+                last = name.concat(utf8("\0waiter/%016x-%032x".formatted(ticket, ticket)));
+                db.cas().put(last, Bytes.EMPTY, Expiry.lease(waiters.id()));
+            }
+
+            watches.gate.complete(null);
+
+            awaitTrue(() -> watches.ranges.size() == 2);
+            assertThat(watches.ranges.getFirst().contains(last)).isTrue();
+            assertThat(watches.ranges.getLast().contains(last)).isFalse();
+            db.cas().delete(name, held.token());
+            awaitTrue(() -> !held.isHeld());
+            recipes.close();
+        }
+    }
+
     private FlareDb patientClient() {
         others.add(
                 FlareDb.connect(
@@ -514,6 +540,30 @@ class RemoteRecipeTest extends RecipeContract {
 
             assertThat(events.get() / count).as("events per acquisition").isLessThan(60);
             clients.forEach(RecipeResources::close);
+        }
+    }
+
+    /** Records the watched ranges, and opens no watch until the gate is complete. */
+    private static final class DeferredWatches implements AsyncWatches {
+        final CompletableFuture<Void> gate = new CompletableFuture<>();
+        final List<KeyRange> ranges = new CopyOnWriteArrayList<>();
+        private final AsyncWatches watches;
+
+        DeferredWatches(AsyncWatches watches) {
+            this.watches = watches;
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                KeyRange range, WatchOptions options, WatchListener listener) {
+            ranges.add(range);
+            return gate.thenCompose(_ -> watches.watch(range, options, listener));
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                Bytes key, WatchOptions options, WatchListener listener) {
+            return watch(new KeyRange(key, key.next()), options, listener);
         }
     }
 

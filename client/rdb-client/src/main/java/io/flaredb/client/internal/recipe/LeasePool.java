@@ -24,7 +24,7 @@ import java.util.concurrent.TimeUnit;
  * it affects no other lock.
  */
 final class LeasePool {
-    private static final int MAX_IDLE = 256;
+    private static final int MAX_IDLE = 2_048;
     private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(5);
     private static final long REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long MAX_REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);

@@ -85,7 +85,7 @@ final class LockHold implements Leadership, LockManager.Contender {
             queue.addHolder(this);
         }
         if (queue == null || !viewShowsToken(queue)) {
-            nextWatch = manager.loop.after(WATCH_DELAY_NANOS, this::watch);
+            nextWatch = manager.loop.after(WATCH_DELAY_NANOS, this::startWatching);
         }
         if (!lease.isValid()) {
             markLost();
@@ -95,6 +95,14 @@ final class LockHold implements Leadership, LockManager.Contender {
     private boolean viewShowsToken(LockQueue queue) {
         VersionedValue holder = queue.holder();
         return holder != null && holder.version() == token;
+    }
+
+    private void startWatching() {
+        boolean wasUncontended = formerWaiterKey == null && manager.queue(keys) == null;
+        if (wasUncontended && !closing && !lost.isDone()) {
+            manager.openQueue(keys).assumeShortQueue();
+        }
+        watch();
     }
 
     /** Subscribes to the view, and reads the key if the view does not show this holder. */

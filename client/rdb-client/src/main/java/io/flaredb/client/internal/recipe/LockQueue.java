@@ -80,6 +80,7 @@ final class LockQueue {
     private CompletableFuture<Optional<VersionedValue>> holderRead =
             CompletableFuture.completedFuture(Optional.empty());
     private boolean choosingWindow;
+    private boolean windowIsAssumed;
     private boolean everLoaded;
     private boolean closed;
 
@@ -98,6 +99,15 @@ final class LockQueue {
         this.onClosed = onClosed;
         this.window = keys.range();
         this.mirror = new RangeMirror(window);
+    }
+
+    /**
+     * Watches all of the lock's keys without the scan that chooses a window. If the queue turns out
+     * to be long, the view chooses a window after all.
+     */
+    void assumeShortQueue() {
+        startWatch(keys.range());
+        windowIsAssumed = true;
     }
 
     void addHolder(Subscriber holder) {
@@ -247,6 +257,7 @@ final class LockQueue {
     private void startWatch(KeyRange range) {
         stopWatch();
         window = range;
+        windowIsAssumed = false;
         RangeMirror target = new RangeMirror(range);
         mirror = target;
         WatchListener listener =
@@ -297,7 +308,7 @@ final class LockQueue {
         boolean loaded = event instanceof WatchEvent.Synced;
         if (loaded) {
             everLoaded = true;
-            keysWhenLoaded = mirror.entries().size();
+            keysWhenLoaded = windowIsAssumed ? 0 : mirror.entries().size();
         }
         changes.forEach(this::notifyAffected);
         if (loaded) {
