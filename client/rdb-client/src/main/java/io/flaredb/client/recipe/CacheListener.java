@@ -25,6 +25,9 @@ public interface CacheListener {
      */
     void onChange(Bytes key, Optional<VersionedValue> entry);
 
-    /** Reports that the cache has failed. {@link PrefixCache#close} does not cause this call. */
+    /**
+     * Reports that the cache has failed. The changes that this listener has not yet received are
+     * discarded first. {@link PrefixCache#close} does not cause this call.
+     */
     default void onError(Throwable error) {}
 }

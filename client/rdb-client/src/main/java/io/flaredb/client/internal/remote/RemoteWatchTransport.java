@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -36,7 +37,8 @@ import org.jspecify.annotations.Nullable;
  * Opens {@code WatchRegion} streams over gRPC, and detects streams that have died. Thread-safe.
  *
  * <p>A {@link CallLimiter} spreads a burst of new or reconnecting watches. The wait does not count
- * against the timeout of a watch while the store keeps accepting earlier ones.
+ * against the timeout of a watch while the store keeps accepting earlier ones. The streams that
+ * replace working ones have a separate limiter.
  */
 final class RemoteWatchTransport implements WatchTransport {
 
@@ -70,7 +72,8 @@ final class RemoteWatchTransport implements WatchTransport {
     private final StoreRpcClient stores;
     private final RetryLoop retry;
     private final Timer timer;
-    private final CallLimiter limiter;
+    private final CallLimiter openings;
+    private final CallLimiter replacements;
 
     private volatile long lastOpenedNanos = System.nanoTime();
 
@@ -89,7 +92,8 @@ final class RemoteWatchTransport implements WatchTransport {
         this.stores = stores;
         this.retry = retry;
         this.timer = timer;
-        this.limiter = new CallLimiter(MAX_OPENING_STREAMS, timer);
+        this.openings = new CallLimiter(MAX_OPENING_STREAMS, timer);
+        this.replacements = new CallLimiter(MAX_OPENING_STREAMS, timer);
     }
 
     private static SetMultimap<HostAndPort, OpenStream> newStreamMap() {
@@ -101,15 +105,35 @@ final class RemoteWatchTransport implements WatchTransport {
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
         // The watch may already have waited behind others for a setup thread.
         QueueProgress queued = new QueueProgress(lastOpenedNanos);
-        Deadline extended = deadline.restartingAt(queued);
-        RetryState state = new RetryState(extended);
+        return openLimited(key, request, deadline.restartingAt(queued), openings, queued::add);
+    }
+
+    @Override
+    public CompletableFuture<RegionStream> replace(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+        return openLimited(key, request, deadline, replacements, _ -> {});
+    }
+
+    private CompletableFuture<RegionStream> openLimited(
+            Bytes key,
+            Function<RegionRef, WatchRegionRequest> request,
+            Deadline deadline,
+            CallLimiter limiter,
+            Consumer<CallLimiter.Ticket> onTicket) {
+        RetryState state = new RetryState(deadline);
         return retry.run(
-                extended,
+                deadline,
                 () ->
-                        locator.find(key, extended)
-                                .thenCompose(route -> attemptLimited(route, request, state, queued))
+                        locator.find(key, deadline)
+                                .thenCompose(route -> {
+                                    CallLimiter.Ticket ticket =
+                                            limiter.newTicket(
+                                                    route.address(), WATCH_REGION.descriptor());
+                                    onTicket.accept(ticket);
+                                    return attemptLimited(route, request, state, ticket);
+                                })
                                 .exceptionally(error -> {
-                                    throw withBackoff(Futures.unwrap(error), extended);
+                                    throw withBackoff(Futures.unwrap(error), deadline);
                                 }));
     }
 
@@ -137,9 +161,7 @@ final class RemoteWatchTransport implements WatchTransport {
             Route route,
             Function<RegionRef, WatchRegionRequest> request,
             RetryState state,
-            QueueProgress queued) {
-        CallLimiter.Ticket ticket = limiter.newTicket(route.address(), WATCH_REGION.descriptor());
-        queued.add(ticket);
+            CallLimiter.Ticket ticket) {
         return stores.admit(ticket, route, state)
                 .thenCompose(_ -> attempt(route, request.apply(route), state))
                 .whenComplete((stream, error) -> ticket.release(error == null));

@@ -72,6 +72,9 @@ record StoreRpcClient(
     /** The backoff of a request that had too little time left for the current latency. */
     private static final long LATE_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    /** A call that takes longer probably waits for a region, and not for the store's CPU. */
+    private static final long SLOW_CALL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
     private static final long CANCELLATION_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     /**
@@ -176,8 +179,21 @@ record StoreRpcClient(
             CallLimiter.Ticket place = limiter.newTicket(route.address(), method.descriptor());
             ticket = place;
             return admit(place, route, state)
-                    .thenCompose(_ -> send(bytes, state.deadline().remainingNanos()))
+                    .thenCompose(_ -> {
+                        CompletableFuture<R> call = send(bytes, state.deadline().remainingNanos());
+                        timer.poll(call, slowCallNanos(), () -> 0, () -> place.release(false));
+                        return call;
+                    })
                     .whenComplete((response, error) -> place.release(error == null));
+        }
+
+        /**
+         * Returns when the call stops counting against the limit, so that calls to an unavailable
+         * region cannot starve the others. It grows with the attempt's timeout, because a store
+         * whose attempts time out may be overloaded.
+         */
+        private long slowCallNanos() {
+            return Math.max(SLOW_CALL_NANOS, attemptTimeoutNanos / 4);
         }
 
         /**

@@ -37,9 +37,16 @@ final class RegionCache {
         return null;
     }
 
-    /** Adds a route and evicts all routes that overlap it. Does nothing if one of them is newer. */
-    void put(Route route) {
-        putAll(List.of(route));
+    /**
+     * Adds a route and evicts all routes that overlap it.
+     *
+     * @return false if one of them is newer, in which case nothing changes
+     */
+    synchronized boolean put(Route route) {
+        TreeMap<Bytes, Route> changed = new TreeMap<>(byStartKey);
+        boolean added = put(changed, route);
+        byStartKey = changed;
+        return added;
     }
 
     /** Calls {@link #put} for each route, copying the map only once. */
@@ -51,7 +58,7 @@ final class RegionCache {
         byStartKey = changed;
     }
 
-    private static void put(NavigableMap<Bytes, Route> routes, Route route) {
+    private static boolean put(NavigableMap<Bytes, Route> routes, Route route) {
         Bytes start = route.range().startInclusive();
         List<Bytes> replaced = new ArrayList<>();
         Map.Entry<Bytes, Route> cached = routes.floorEntry(start);
@@ -60,13 +67,14 @@ final class RegionCache {
         }
         while (cached != null && cached.getValue().overlaps(route)) {
             if (cached.getValue().isNewerThan(route)) {
-                return;
+                return false;
             }
             replaced.add(cached.getKey());
             cached = routes.higherEntry(cached.getKey());
         }
         replaced.forEach(routes::remove);
         routes.put(start, route);
+        return true;
     }
 
     /**

@@ -116,14 +116,9 @@ public final class RegionLocator {
         Route route = cache.find(key);
         if (route == null && source != null) {
             Route known = source.cache.find(key);
-            route = known == null ? null : adopt(known);
+            route = known != null && cache.put(known) ? known : null;
         }
         return route == null ? null : preferred(route);
-    }
-
-    private Route adopt(Route route) {
-        cache.put(route);
-        return route;
     }
 
     /** Returns whether requests for the region of a route now go to another store. */
@@ -152,7 +147,17 @@ public final class RegionLocator {
         }
         return source == null
                 ? lookUp(key, deadline)
-                : source.find(key, deadline).thenApply(this::adopt);
+                : source.find(key, deadline).thenCompose(known -> adopt(known, key, deadline));
+    }
+
+    /**
+     * Copies a route of the source, unless this locator knows a newer one that overlaps it. A route
+     * outside the cache could not follow its leader, so the key is then looked up again.
+     */
+    private CompletableFuture<Route> adopt(Route known, Bytes key, Deadline deadline) {
+        return cache.put(known)
+                ? CompletableFuture.completedFuture(preferred(known))
+                : lookUp(key, deadline);
     }
 
     /**

@@ -21,10 +21,35 @@ public interface WatchTransport {
     CompletableFuture<RegionStream> open(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline);
 
+    /**
+     * Like {@link #open}, for a watch that counts as connected meanwhile. The stream does not wait
+     * behind those of new or disconnected watches, and the deadline is never extended.
+     */
+    default CompletableFuture<RegionStream> replace(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+        return open(key, request, deadline);
+    }
+
     /** Returns a transport that adds fields to the context of every request. */
     default WatchTransport withFields(RegionContext fields) {
-        return (key, request, deadline) ->
-                open(key, region -> request.apply(region.withFields(fields)), deadline);
+        WatchTransport plain = this;
+        return new WatchTransport() {
+            @Override
+            public CompletableFuture<RegionStream> open(
+                    Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+                return plain.open(key, request.compose(this::addFields), deadline);
+            }
+
+            @Override
+            public CompletableFuture<RegionStream> replace(
+                    Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+                return plain.replace(key, request.compose(this::addFields), deadline);
+            }
+
+            private RegionRef addFields(RegionRef region) {
+                return region.withFields(fields);
+            }
+        };
     }
 
     /** An open stream, which receives responses only as fast as they are requested. */

@@ -24,6 +24,7 @@ import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -45,6 +46,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -258,16 +260,15 @@ public final class RangeWatcher implements WatchConsumer.Source {
                 finishedSync = streamSync;
             }
             boolean sync = finishedSync < streamSync;
+            Function<RegionRef, WatchRegionRequest> request =
+                    region ->
+                            WatchProgress.request(state, region).toBuilder().setSync(sync).build();
+            CompletableFuture<RegionStream> opening =
+                    isEstablished() && !disconnected
+                            ? transport.replace(start, request, deadline)
+                            : transport.open(start, request, deadline);
             then(
-                    transport
-                            .open(
-                                    start,
-                                    region ->
-                                            WatchProgress.request(state, region).toBuilder()
-                                                    .setSync(sync)
-                                                    .build(),
-                                    deadline)
-                            .thenApply(RangeWatcher.this::track),
+                    opening.thenApply(RangeWatcher.this::track),
                     stream -> onOpened(stream, deadline),
                     this::onFailure);
         }
