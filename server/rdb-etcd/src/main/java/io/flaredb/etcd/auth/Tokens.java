@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Issues and verifies the tokens of one key space. A token is signed with a key of the policy, so
- * every node accepts it without a replicated session, until its user's password or that key
+ * every node accepts it without a replicated session, until its user's password is set or that key
  * changes. Thread-safe.
  */
 public final class Tokens {
@@ -25,8 +25,39 @@ public final class Tokens {
     private static final Pattern FORMAT =
             Pattern.compile("(([\\w.*+%-]{1,1536})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
 
-    /** The content of a token with a valid signature. */
-    private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}
+    /**
+     * The purpose for which a token is presented. Two purposes accept some ended tokens, if this
+     * object has verified them before. A discarded key verifies no further token, because it may
+     * have leaked.
+     */
+    public enum Use {
+        /** Needs a valid token. */
+        REQUEST,
+
+        /**
+         * A lease renewal, for which jetcd never logs in again. It continues while the user has the
+         * password hash with which the token was valid.
+         */
+        RENEWAL,
+
+        /**
+         * The delivery to an existing watcher. It continues while authentication is disabled,
+         * because its client could not log in again.
+         */
+        OPEN_WATCHER
+    }
+
+    /**
+     * The content of a token with a valid signature.
+     *
+     * @param passwordHash null if the token had ended before its first verification
+     */
+    private record Claims(
+            String user,
+            long policyNumber,
+            ByteString key,
+            long versionBase,
+            @Nullable String passwordHash) {}
 
     private final Cache<String, Claims> verified =
             CacheBuilder.newBuilder().maximumSize(MAX_VERIFIED).build();
@@ -63,26 +94,21 @@ public final class Tokens {
                 : null;
     }
 
-    /** Returns the user of a token, or null if the token is not valid under a policy. */
-    public @Nullable User userOf(String id, Policy policy) {
-        return userOf(verify(id, policy), policy);
-    }
-
-    /**
-     * Like {@link #userOf}, but also accepts a token that this object verified before {@code auth
-     * disable} discarded its key. jetcd never logs in again to renew a lease. The discarded key
-     * verifies no further token, because it may have leaked.
-     */
-    public @Nullable User renewingUserOf(String id, Policy policy) {
-        Claims known = verified.getIfPresent(id);
-        return known != null && known.versionBase() == policy.version().getVersionBase()
-                ? userOf(known, policy)
-                : userOf(id, policy);
-    }
-
-    private static @Nullable User userOf(@Nullable Claims claims, Policy policy) {
+    /** Returns the user of a token, or null if a policy does not accept the token for that use. */
+    public @Nullable User userOf(String id, Policy policy, Use use) {
+        boolean outlivesKey =
+                use == Use.RENEWAL || (use == Use.OPEN_WATCHER && !policy.isEnabled());
+        Claims known = outlivesKey ? verified.getIfPresent(id) : null;
+        Claims claims =
+                known != null && known.versionBase() == policy.version().getVersionBase()
+                        ? known
+                        : verify(id, policy);
         User user = claims == null ? null : policy.find(claims.user());
-        return claims != null && user != null && claims.policyNumber() >= user.getPasswordVersion()
+        if (claims == null || user == null) {
+            return null;
+        }
+        return claims.policyNumber() >= user.getPasswordVersion()
+                        || (use == Use.RENEWAL && hashOf(user).equals(claims.passwordHash()))
                 ? user
                 : null;
     }
@@ -108,12 +134,21 @@ public final class Tokens {
             return null;
         }
         String user = URLDecoder.decode(parts.group(2), StandardCharsets.UTF_8);
-        Claims claims = new Claims(user, Long.parseLong(parts.group(3)), key, versionBase);
+        long number = Long.parseLong(parts.group(3));
+        User owner = policy.find(user);
+        String passwordHash =
+                owner != null && number >= owner.getPasswordVersion() ? hashOf(owner) : null;
+        Claims claims = new Claims(user, number, key, versionBase, passwordHash);
         // A token with a number from the future would outlive both its key and its password.
         if (claims.policyNumber() <= policy.version().getNumber()) {
             verified.put(id, claims);
         }
         return claims;
+    }
+
+    /** Returns a copy, because the bytes share the memory of a policy. */
+    private static String hashOf(User user) {
+        return user.getPassword().toStringUtf8();
     }
 
     private static byte @Nullable [] bytesOf(@Nullable String id) {

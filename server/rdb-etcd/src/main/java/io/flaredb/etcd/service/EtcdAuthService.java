@@ -371,50 +371,43 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                 change(PolicyChange.newBuilder().setUserAdd(user.setPassword(hash)), context));
     }
 
-    /**
-     * Setting the current password proposes nothing, so it ends no token. Provisioning tools do
-     * that on each run, and not every client logs in again.
-     */
+    /** Ends the user's tokens, also if the password is the current one. */
     private CompletableFuture<AuthChangeResponse> changePassword(
             AuthUserChangePasswordRequest request, RequestContext context) {
         String name = truncate(request.getName());
-        ByteString password = ByteString.copyFromUtf8(truncate(request.getPassword()));
-        ByteString givenHash =
-                password.isEmpty()
-                        ? Passwords.decodeHash(request.getHashedPassword())
-                        : ByteString.EMPTY;
-        return keySpace.requireAdmin("EtcdAuth", context)
-                .thenCompose(state ->
-                        hasPassword(name, password, givenHash, context)
-                                .thenCompose(isUnchanged ->
-                                        isUnchanged
-                                                ? CompletableFuture.completedFuture(
-                                                        responseAt(state.getRevision()))
-                                                : setPassword(name, password, givenHash, context)));
-    }
-
-    private CompletableFuture<Boolean> hasPassword(
-            String name, ByteString password, ByteString givenHash, RequestContext context) {
-        User user = access.policy().find(name);
-        if (user == null || user.getPassword().isEmpty()) {
-            return CompletableFuture.completedFuture(false);
-        }
-        return password.isEmpty()
-                ? CompletableFuture.completedFuture(givenHash.equals(user.getPassword()))
-                : passwords.isUnchanged(password, user.getPassword(), context);
-    }
-
-    private CompletableFuture<AuthChangeResponse> setPassword(
-            String name, ByteString password, ByteString givenHash, RequestContext context) {
         User.Builder user = User.newBuilder().setName(name);
-        var hashed =
+        ByteString password = ByteString.copyFromUtf8(truncate(request.getPassword()));
+        CompletableFuture<ByteString> hashed =
                 password.isEmpty()
-                        ? CompletableFuture.completedFuture(givenHash)
-                        : passwords.hash(password, context);
+                        ? CompletableFuture.completedFuture(
+                                Passwords.decodeHash(request.getHashedPassword()))
+                        : Futures.after(
+                                keySpace.requireAdmin("EtcdAuth", context),
+                                () -> rehash(name, password, context));
         return hashed.thenCompose(hash ->
                 change(
                         PolicyChange.newBuilder().setChangePassword(user.setPassword(hash)),
                         context));
+    }
+
+    /**
+     * Keeps the hash of an unchanged password. Every port recognizes by it that the user's lease
+     * renewals may continue.
+     */
+    private CompletableFuture<ByteString> rehash(
+            String name, ByteString password, RequestContext context) {
+        User user = access.policy().find(name);
+        // A waiting call must retain no policy.
+        ByteString stored =
+                user == null
+                        ? ByteString.EMPTY
+                        : ByteString.copyFrom(user.getPassword().toByteArray());
+        return passwords
+                .isUnchanged(password, stored, context)
+                .thenCompose(isUnchanged ->
+                        isUnchanged
+                                ? CompletableFuture.completedFuture(stored)
+                                : passwords.hash(password, context));
     }
 
     private CompletableFuture<ByteString> hash(String password, RequestContext context) {
@@ -433,10 +426,9 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
             PolicyChange.Builder change, RequestContext context) {
         return keySpace.execute(
                         KeySpaceRequest.newBuilder().setPolicyChange(change).build(), context)
-                .thenApply(response -> responseAt(response.getRevision()));
-    }
-
-    private AuthChangeResponse responseAt(long revision) {
-        return AuthChangeResponse.newBuilder().setHeader(keySpace.header(revision)).build();
+                .thenApply(response ->
+                        AuthChangeResponse.newBuilder()
+                                .setHeader(keySpace.header(response.getRevision()))
+                                .build());
     }
 }

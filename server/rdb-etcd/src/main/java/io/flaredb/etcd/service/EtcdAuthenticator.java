@@ -60,8 +60,11 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
         CallerIdentity anonymous = anonymousAt(call.getAttributes());
         CallerIdentity caller = anonymous;
         try {
-            boolean isRenewal = KEEP_ALIVE.equals(method.getFullMethodName());
-            caller = callerOf(call.getAttributes(), token, isRenewal).from(anonymous.address());
+            Tokens.Use use =
+                    KEEP_ALIVE.equals(method.getFullMethodName())
+                            ? Tokens.Use.RENEWAL
+                            : Tokens.Use.REQUEST;
+            caller = callerOf(call.getAttributes(), token, use).from(anonymous.address());
             cluster().privilegesOf(caller);
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
@@ -91,7 +94,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
         try {
-            CallerIdentity caller = callerOf(transport, tokenIn(headers), false);
+            CallerIdentity caller = callerOf(transport, tokenIn(headers), Tokens.Use.REQUEST);
             cluster().privilegesOf(caller);
             return caller;
         } catch (StatusException e) {
@@ -105,7 +108,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public boolean admitsScrape(Attributes transport, Metadata headers) {
         try {
-            cluster().privilegesOf(callerOf(transport, tokenIn(headers), false));
+            cluster().privilegesOf(callerOf(transport, tokenIn(headers), Tokens.Use.REQUEST));
             return true;
         } catch (StatusException e) {
             cluster().audit().denied(anonymousAt(transport), "GET /metrics", e.getStatus());
@@ -118,7 +121,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
     }
 
     /** A caller with the key space's own credentials has them as its token ID. */
-    private CallerIdentity callerOf(Attributes transport, @Nullable String token, boolean isRenewal)
+    private CallerIdentity callerOf(Attributes transport, @Nullable String token, Tokens.Use use)
             throws StatusException {
         KeySpaceAccess access = keySpace.access();
         String tokenId = token == null ? null : Tokens.idOf(token);
@@ -134,7 +137,7 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
             return cluster().identifyCall(transport, token == null ? null : BEARER + token);
         }
         Policy policy = access.policy();
-        if (access.userOfToken(tokenId, policy, isRenewal) == null
+        if (access.tokens.userOf(tokenId, policy, use) == null
                 && !access.tokens.isNewerThan(tokenId, policy)) {
             throw Status.UNAUTHENTICATED
                     .withDescription(

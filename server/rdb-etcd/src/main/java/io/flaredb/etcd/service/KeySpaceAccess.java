@@ -76,14 +76,23 @@ public final class KeySpaceAccess {
      */
     public void require(
             String operation, CallerIdentity caller, Predicate<KeySpaceUser> isPermitted) {
+        require(operation, caller, Tokens.Use.REQUEST, isPermitted);
+    }
+
+    /** Like {@link #require(String, CallerIdentity, Predicate)}, for any use of a token. */
+    public void require(
+            String operation,
+            CallerIdentity caller,
+            Tokens.Use use,
+            Predicate<KeySpaceUser> isPermitted) {
         try {
-            EtcdError.PERMISSION_DENIED.throwIf(!isPermitted.test(userOf(caller, policy, false)));
+            EtcdError.PERMISSION_DENIED.throwIf(!isPermitted.test(userOf(caller, policy, use)));
         } catch (EtcdException e) {
             throw audited(e, caller, operation);
         }
     }
 
-    private KeySpaceUser userOf(CallerIdentity caller, Policy current, boolean isRenewal) {
+    private KeySpaceUser userOf(CallerIdentity caller, Policy current, Tokens.Use use) {
         if (caller.kind() != CallerIdentity.Kind.ANONYMOUS && !caller.isNamespaceOwner()) {
             return clusterUserOf(caller, current);
         }
@@ -99,13 +108,8 @@ public final class KeySpaceAccess {
                     Objects.requireNonNullElse(
                             current.find(name), User.newBuilder().setName(name).build()));
         }
-        User user = userOfToken(credential, current, isRenewal);
+        User user = tokens.userOf(credential, current, use);
         return current.permissionsOf(EtcdError.INVALID_AUTH_TOKEN.throwIfNull(user));
-    }
-
-    /** Returns the user of a token, or null if the token is not valid for that kind of request. */
-    @Nullable User userOfToken(String id, Policy current, boolean isRenewal) {
-        return isRenewal ? tokens.renewingUserOf(id, current) : tokens.userOf(id, current);
     }
 
     private KeySpaceUser clusterUserOf(CallerIdentity caller, Policy current) {
@@ -168,7 +172,11 @@ public final class KeySpaceAccess {
 
     private Authorization authorize(KeySpaceRequest request, CallerIdentity caller) {
         Policy current = policy();
-        KeySpaceUser user = userOf(caller, current, request.hasLeaseRenewal());
+        KeySpaceUser user =
+                userOf(
+                        caller,
+                        current,
+                        request.hasLeaseRenewal() ? Tokens.Use.RENEWAL : Tokens.Use.REQUEST);
         var authorization = Authorization.newBuilder().setPolicy(current.version());
         if (user.name().isEmpty()) {
             if (request.hasSnapshotStep()

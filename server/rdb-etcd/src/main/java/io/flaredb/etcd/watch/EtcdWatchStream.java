@@ -386,6 +386,14 @@ public final class EtcdWatchStream {
         return watcher.hasPending() ? watcher.next().revision() - 1 : feed.revision();
     }
 
+    /** Returns the last revision that has neither an unread nor a buffered event for a watcher. */
+    private long deliveredRevision(EtcdWatcher watcher) {
+        long complete = completeRevision(watcher);
+        return watcher.equals(active) && !buffer.isEmpty()
+                ? Math.min(complete, buffer.firstRevision() - 1)
+                : complete;
+    }
+
     private void reserveLargeRevision(EtcdWatcher watcher) {
         if (largeRevisions.isTooLarge(watcher, buffer.firstRevision(), buffer.encodedBytes())) {
             watcher.forceFragments(buffer.firstRevision());
@@ -450,7 +458,7 @@ public final class EtcdWatchStream {
     /** Ends the watcher if its caller has lost the permission. */
     private boolean isAuthorized(EtcdWatcher watcher) {
         try {
-            watchers.authorize(watcher.range());
+            watchers.authorize(watcher);
             return true;
         } catch (RequestDeniedException e) {
             if (e.code() == RequestFailure.Code.UNAUTHENTICATED) {
@@ -471,9 +479,9 @@ public final class EtcdWatchStream {
     /** After UNAVAILABLE, clients log in again and resume their watches. */
     private void demandNewToken(@Nullable String reason) {
         for (EtcdWatcher watcher : watchers.all()) {
-            long complete = completeRevision(watcher);
-            if (watcher.needsProgressToResume(complete, feed.readableRevision())) {
-                send(response(watcher.id(), complete));
+            long delivered = deliveredRevision(watcher);
+            if (watcher.needsProgressToResume(delivered, feed.readableRevision())) {
+                send(response(watcher.id(), delivered));
             }
         }
         abort(Status.UNAVAILABLE.withDescription(reason));

@@ -261,8 +261,8 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
      * Returns whether the client would resume at a compacted revision, unless a progress
      * notification moves it to a later one. Other clients get none, since they have not asked.
      */
-    boolean needsProgressToResume(long completeRevision, long readableRevision) {
-        return resumeRevision < readableRevision && resumeRevision <= completeRevision;
+    boolean needsProgressToResume(long deliveredRevision, long readableRevision) {
+        return resumeRevision < readableRevision && resumeRevision <= deliveredRevision;
     }
 
     /** Counts a progress interval. Returns whether a notification at a revision is due. */

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.watch;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -64,7 +65,7 @@ final class WatcherRegistry {
                 KeySpaceLayout.rangeOf(
                         request.getKey().isEmpty() ? KeySpaceLayout.ZERO_BYTE : request.getKey(),
                         request.getRangeEnd());
-        authorize(range);
+        authorize(range, Tokens.Use.REQUEST);
         if (range.isEmpty()) {
             throw new InvalidWatchException("mvcc: watcher range is empty");
         }
@@ -78,9 +79,13 @@ final class WatcherRegistry {
         return watcher;
     }
 
-    /** Throws like {@link #create} unless the caller may currently read a range. */
-    void authorize(KeyRange range) {
-        access.require("EtcdWatch", caller, user -> user.allows(KeyAccess.READ, range));
+    /** Throws like {@link #create} unless the caller may still receive a watcher's events. */
+    void authorize(EtcdWatcher watcher) {
+        authorize(watcher.range(), Tokens.Use.OPEN_WATCHER);
+    }
+
+    private void authorize(KeyRange range, Tokens.Use use) {
+        access.require("EtcdWatch", caller, use, user -> user.allows(KeyAccess.READ, range));
         admission.authorize("EtcdWatch", caller, range);
     }
 

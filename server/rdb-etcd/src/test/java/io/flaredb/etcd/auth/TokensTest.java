@@ -1,5 +1,7 @@
 package io.flaredb.etcd.auth;
 
+import static io.flaredb.etcd.auth.Tokens.Use.RENEWAL;
+import static io.flaredb.etcd.auth.Tokens.Use.REQUEST;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.etcd.proto.AuthPolicy;
@@ -31,15 +33,15 @@ class TokensTest {
 
     @Test
     void tokenIsValidOnANodeThatHasNeverSeenIt() {
-        assertThat(new Tokens().userOf(id, POLICY)).isEqualTo(APP);
+        assertThat(new Tokens().userOf(id, POLICY, REQUEST)).isEqualTo(APP);
     }
 
     @Test
     void neitherAnAlteredTokenNorItsIdIsAccepted() {
         for (String forged :
                 List.of(id, token.replace("app.", "root."), token.replace(".5.", ".6."))) {
-            assertThat(tokens.userOf(idOf(forged), POLICY)).isNull();
-            assertThat(tokens.renewingUserOf(idOf(forged), POLICY)).isNull();
+            assertThat(tokens.userOf(idOf(forged), POLICY, REQUEST)).isNull();
+            assertThat(tokens.userOf(idOf(forged), POLICY, RENEWAL)).isNull();
             assertThat(tokens.isNewerThan(idOf(forged), POLICY)).isFalse();
         }
     }
@@ -48,20 +50,20 @@ class TokensTest {
     void restoreInvalidatesTokens() {
         Policy restored =
                 new Policy(POLICY.version().toBuilder().setVersionBase(1).build(), STORED);
-        assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
+        assertThat(tokens.userOf(id, POLICY, REQUEST)).isEqualTo(APP);
 
-        assertThat(tokens.userOf(id, restored)).isNull();
-        assertThat(tokens.renewingUserOf(id, restored)).isNull();
-        assertThat(new Tokens().userOf(id, restored)).isNull();
+        assertThat(tokens.userOf(id, restored, REQUEST)).isNull();
+        assertThat(tokens.userOf(id, restored, RENEWAL)).isNull();
+        assertThat(new Tokens().userOf(id, restored, REQUEST)).isNull();
     }
 
     @Test
     void discardedKeySignsNoFurtherTokenForRenewals() {
-        assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
+        assertThat(tokens.userOf(id, POLICY, REQUEST)).isEqualTo(APP);
         Policy rotated = policy(7, STORED.toBuilder().setTokenKey(Passwords.newKey()).build());
 
-        assertThat(tokens.renewingUserOf(id, rotated)).isEqualTo(APP);
-        assertThat(tokens.renewingUserOf(idOf(tokens.issue("root", POLICY)), rotated)).isNull();
+        assertThat(tokens.userOf(id, rotated, RENEWAL)).isEqualTo(APP);
+        assertThat(tokens.userOf(idOf(tokens.issue("root", POLICY)), rotated, RENEWAL)).isNull();
     }
 
     @Test
@@ -70,7 +72,7 @@ class TokensTest {
         assertThat(tokens.isNewerThan(forged, POLICY)).isTrue();
         Policy rotated = policy(7, STORED.toBuilder().setTokenKey(Passwords.newKey()).build());
 
-        assertThat(tokens.renewingUserOf(forged, rotated)).isNull();
+        assertThat(tokens.userOf(forged, rotated, RENEWAL)).isNull();
     }
 
     private static Policy policy(long number, AuthPolicy stored) {

@@ -557,7 +557,7 @@ class EtcdAccessTest {
 
     /** The ways in which a token ends while its user can log in again. */
     enum TokenEnd {
-        PASSWORD_CHANGED_BACK,
+        PASSWORD_SET,
         USER_RECREATED,
         AUTH_TOGGLED
     }
@@ -579,10 +579,7 @@ class EtcdAccessTest {
             open.read();
 
             switch (end) {
-                case PASSWORD_CHANGED_BACK -> {
-                    root.changePassword("app", "other");
-                    root.changePassword("app", "app-password");
-                }
+                case PASSWORD_SET -> root.changePassword("app", "app-password");
                 case USER_RECREATED -> {
                     root.auth()
                             .userDelete(AuthUserDeleteRequest.newBuilder().setName("app").build());
@@ -642,6 +639,76 @@ class EtcdAccessTest {
             root.changePassword("app", "new");
             assertThatThrownBy(open::renew).hasMessage(INVALID_TOKEN);
             assertThatThrownBy(app.keepAlive(lease)::renew).hasMessage(INVALID_TOKEN);
+        }
+    }
+
+    @Test
+    void settingTheCurrentPasswordIsAudited() {
+        try (EtcdServer port =
+                EtcdServer.start(forwardingStore, "audit", new HostAndPort("127.0.0.1", 0))) {
+            var root =
+                    new TestCaller(connect(port.address(), ca.client("root").channelCredentials()));
+            root.addUser("app");
+            List<String> entries = new CopyOnWriteArrayList<>();
+            Logger audit = Logger.getLogger(AuditLog.LOGGER);
+            audit.setFilter(entry -> entries.add(entry.getMessage()));
+            try {
+                root.changePassword("app", "app-password");
+
+                await().untilAsserted(() ->
+                        assertThat(entries)
+                                .anyMatch(each ->
+                                        each.contains("key_space=audit")
+                                                && each.contains("change_password")));
+            } finally {
+                audit.setFilter(null);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"enable", "password", "user", "role"})
+    void openWatcherContinuesWhileAuthenticationIsDisabledUntilAChange(String change)
+            throws Exception {
+        try (EtcdServer port =
+                EtcdServer.start(
+                        forwardingStore, "disabled-" + change, new HostAndPort("127.0.0.1", 0))) {
+            var root =
+                    new TestCaller(connect(port.address(), ca.client("root").channelCredentials()));
+            root.addUser("root");
+            root.addOwnerOfPrefix("app");
+            root.enableAuth();
+            TestCaller app = new TestCaller(connect(port.address(), ca.anonymous())).as("app");
+            var open = app.watch("app/a");
+            open.read();
+
+            root.disableAuth();
+            root.put("app/a");
+
+            assertThat(open.read().getEventsList()).hasSize(1);
+            open.write(
+                    WatchRequest.newBuilder()
+                            .setCreateRequest(
+                                    WatchCreateRequest.newBuilder().setKey(copyFromUtf8("app/b")))
+                            .build());
+            assertRejectsToken(open.read());
+
+            switch (change) {
+                case "enable" -> root.enableAuth();
+                case "password" -> root.changePassword("app", "app-password");
+                case "role" -> root.revokeRole("app", "app");
+                default ->
+                        root.auth()
+                                .userDelete(
+                                        AuthUserDeleteRequest.newBuilder().setName("app").build());
+            }
+            root.put("app/a");
+
+            if (change.equals("role")) {
+                assertThat(open.read().getCancelReason()).endsWith("permission denied");
+            } else {
+                assertThatThrownBy(open::read).hasMessage(LOG_IN_AGAIN);
+            }
         }
     }
 

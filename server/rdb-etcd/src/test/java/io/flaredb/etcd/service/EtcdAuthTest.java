@@ -259,35 +259,48 @@ class EtcdAuthTest {
         assertThatThrownBy(() -> root.put("anything")).hasMessage(INVALID_TOKEN);
     }
 
-    @Test
-    void settingTheCurrentPasswordEndsNoToken() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void settingTheCurrentPasswordEndsTokensExceptForRenewals(boolean isHashed) throws Exception {
         TestCaller root = enableWithApp();
-        TestCaller app = remote.as("app");
-        var renewals = app.keepAlive(app.leaseWithKey("app/a"));
-        renewals.renew();
+        var change = AuthUserChangePasswordRequest.newBuilder().setName("app");
+        if (isHashed) {
+            change.setHashedPassword(
+                    base64(OpenBSDBCrypt.generate("secret".toCharArray(), new byte[16], 4)));
+        } else {
+            change.setPassword("secret");
+        }
+        root.auth().userChangePassword(change.build());
+        TestCaller app = remote.withToken(remote.logIn("app", "secret"));
+        long lease = app.leaseWithKey("app/a");
+        var open = app.keepAlive(lease);
+        open.renew();
 
-        root.changePassword("app", "app-password");
+        root.auth().userChangePassword(change.build());
 
-        renewals.renew();
-        app.put("app/a");
-        assertThatThrownBy(() -> app.changePassword("app", "app-password")).hasMessage(DENIED);
+        assertOnlyRenews(app, lease);
+        open.renew();
+        remote.withToken(remote.logIn("app", "secret")).put("app/b");
+
+        root.changePassword("app", "different");
+
+        assertThatThrownBy(open::renew).hasMessage(INVALID_TOKEN);
+        root.changePassword("app", "secret");
+        assertThatThrownBy(app.keepAlive(lease)::renew).hasMessage(INVALID_TOKEN);
     }
 
     @Test
-    void settingTheCurrentHashEndsNoToken() {
+    void tokenOfAnEarlierPasswordRenewsNothingOnAPortThatFirstSeesItLater() {
         TestCaller root = enableWithApp();
-        String hash = base64(OpenBSDBCrypt.generate("secret".toCharArray(), new byte[16], 4));
-        var change =
-                AuthUserChangePasswordRequest.newBuilder()
-                        .setName("app")
-                        .setHashedPassword(hash)
-                        .build();
-        root.auth().userChangePassword(change);
-        TestCaller app = remote.withToken(remote.logIn("app", "secret"));
+        String token = local.logIn("app");
+        long lease = local.withToken(token).leaseWithKey("app/a");
+        root.changePassword("app", "new");
+        remote.logIn("app", "new"); // the port loads the new policy
+        TestCaller app = remote.withToken(token);
 
-        root.auth().userChangePassword(change);
-
-        app.put("app/a");
+        assertThatThrownBy(() -> app.keepAlive(lease).renew()).hasMessage(INVALID_TOKEN);
+        root.changePassword("app", "new");
+        assertThatThrownBy(() -> app.keepAlive(lease).renew()).hasMessage(INVALID_TOKEN);
     }
 
     @Test
@@ -324,8 +337,12 @@ class EtcdAuthTest {
         local.enableAuth();
 
         open.renew();
-        app.keepAlive(lease).renew();
+        assertOnlyRenews(app, lease);
         assertThatThrownBy(app.keepAlive(foreign)::renew).hasMessage(DENIED);
+    }
+
+    private static void assertOnlyRenews(TestCaller app, long lease) throws Exception {
+        app.keepAlive(lease).renew();
         List<ThrowingCallable> others =
                 List.of(
                         () -> app.put("app/a"),

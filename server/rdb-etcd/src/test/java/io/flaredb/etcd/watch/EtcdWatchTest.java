@@ -13,7 +13,9 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestCaller;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdMemory;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Event;
@@ -65,6 +67,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.UUID;
@@ -675,6 +678,66 @@ class EtcdWatchTest {
         }
     }
 
+    @Test
+    void watcherWhoseTokenEndsResumesBeforeItsUnsentEvents(@TempDir Path other) {
+        try (TestKeySpace secured = new TestKeySpace(other)) {
+            var anonymous = new TestCaller(secured.channel());
+            anonymous.addUser("root");
+            anonymous.enableAuth();
+            String token = anonymous.logIn("root");
+            TestCaller root = anonymous.withToken(token);
+            StoreNode node = secured.cluster().store().node();
+            var port =
+                    new KeySpaceClient(
+                            node,
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME),
+                            EtcdRequestLimits.DEFAULT,
+                            false);
+            var smallPages = new EtcdWatchLimits(100, 1 << 20, 1 << 20, Duration.ofHours(1));
+            var dispatcher =
+                    new EtcdWatchDispatcher(
+                            port, node.watches().resources(), smallPages, () -> false);
+            dispatchers.add(dispatcher);
+            Client client =
+                    new Client(
+                            dispatcher,
+                            CallerIdentity.ANONYMOUS.withTokenId(
+                                    Objects.requireNonNull(Tokens.idOf(token))));
+            client.watch(all());
+            root.put("elsewhere");
+            long compacted = root.put("elsewhere").getHeader().getRevision();
+            client.untilProgress();
+            root.kv().compact(CompactionRequest.newBuilder().setRevision(compacted).build());
+            // The stream buffers the first event while the feed reads the other pages.
+            var txn =
+                    TxnRequest.newBuilder()
+                            .addSuccess(
+                                    RequestOp.newBuilder().setRequestPut(put(prefix + "a", "1")));
+            for (int i = 0; i < 100; i++) {
+                txn.addSuccess(
+                        RequestOp.newBuilder().setRequestPut(put("other" + i, "v".repeat(100))));
+            }
+            var written = new CompletableFuture<Boolean>();
+            client.beforeServing =
+                    () -> {
+                        if (dispatcher.feed.revision() > compacted) {
+                            client.beforeServing = () -> {};
+                            written.join();
+                            root.changePassword("root", "new");
+                            port.state(KeySpaceClient.AS_NODE).join(); // loads the new policy
+                        }
+                    };
+
+            root.kv().txn(txn.build());
+            written.complete(true);
+
+            WatchResponse progress = client.next();
+            assertThat(progress.getEventsList()).isEmpty();
+            assertThat(progress.getHeader().getRevision()).isEqualTo(compacted);
+            assertThat(client.ended.join().getCode()).isEqualTo(Status.Code.UNAVAILABLE);
+        }
+    }
+
     private EtcdWatchDispatcher dispatcher(EtcdWatchLimits limits) {
         return dispatcher(limits, Duration.ofHours(1), 100);
     }
@@ -765,6 +828,7 @@ class EtcdWatchTest {
         final CompletableFuture<Status> ended = new CompletableFuture<>();
         final EtcdWatchStream stream;
         volatile boolean stallsAfterEvents;
+        volatile Runnable beforeServing = () -> {}; // runs on the dispatcher's loop
         private volatile boolean ready = true;
 
         Client(EtcdWatchDispatcher dispatcher) {
@@ -809,6 +873,7 @@ class EtcdWatchTest {
 
         @Override
         public boolean isReady() {
+            beforeServing.run();
             return ready;
         }
 
