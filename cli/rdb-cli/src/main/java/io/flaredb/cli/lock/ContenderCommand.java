@@ -7,6 +7,7 @@ import io.flaredb.cli.command.InterruptOnShutdown;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Recipes;
 import java.time.Duration;
@@ -95,12 +96,23 @@ abstract class ContenderCommand extends ClientCommand {
      * taken lock from a slow connection or an outage.
      */
     final <T> Optional<T> acquire(Attempt<T> attempt) throws InterruptedException {
-        Optional<T> first = attempt.within(Duration.ZERO);
-        if (first.isPresent() || wait.isZero()) {
-            return first;
+        long startNanos = System.nanoTime();
+        try {
+            Optional<T> first = attempt.within(Duration.ZERO);
+            if (first.isPresent() || !remainingWait(startNanos).isPositive()) {
+                return first;
+            }
+        } catch (UnavailableException e) {
+            if (!remainingWait(startNanos).isPositive()) {
+                throw e;
+            }
         }
-        Optional<T> awaited = attempt.within(wait);
+        Optional<T> awaited = attempt.within(remainingWait(startNanos));
         return awaited.isPresent() ? awaited : attempt.within(Duration.ZERO);
+    }
+
+    private Duration remainingWait(long startNanos) {
+        return wait.minusNanos(System.nanoTime() - startNanos);
     }
 
     static CompletableFuture<Void> lossOf(HeldLock held) {

@@ -2,16 +2,21 @@ package io.flaredb.cli.lock;
 
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.recipe.HeldLock;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterAll;
@@ -81,6 +86,38 @@ class LockCommandsTest {
                                     "",
                                     "flaredb: lock \"taken\" is taken; the command was not run\n"));
         }
+    }
+
+    @Test
+    void waitsForTheRemainingTimeAfterItsFirstAttemptHasFailed() throws Exception {
+        ContenderCommand command = new LockCommand();
+        assertThat(timeoutAfterAFailure(command)).isGreaterThan(Duration.ofDays(365_000));
+
+        command.wait = Duration.ofHours(1);
+        assertThat(timeoutAfterAFailure(command)).isPositive().isLessThan(command.wait);
+    }
+
+    @Test
+    void reportsAFailedFirstAttemptIfNoTimeRemains() {
+        ContenderCommand command = new LockCommand();
+        command.wait = Duration.ZERO;
+
+        assertThatThrownBy(() -> timeoutAfterAFailure(command))
+                .isInstanceOf(UnavailableException.class);
+    }
+
+    /** Fails the first attempt, and returns the timeout of the second. */
+    private static Duration timeoutAfterAFailure(ContenderCommand command) throws Exception {
+        List<Duration> timeouts = new ArrayList<>();
+        Optional<Duration> second =
+                command.acquire(timeout -> {
+                    timeouts.add(timeout);
+                    if (timeouts.size() == 1) {
+                        throw new UnavailableException("the region has no leader");
+                    }
+                    return Optional.of(timeout);
+                });
+        return second.orElseThrow();
     }
 
     @Test
