@@ -264,7 +264,8 @@ public interface FlareDb extends AutoCloseable {
      *
      * <p>Closing does not revoke leases, and does not release held locks or leaderships. They are
      * reported as lost, are no longer renewed, and expire after their TTL. Close them first to
-     * release them and delete their keys immediately.
+     * release them and delete their keys immediately. Closing waits up to a second for the releases
+     * of locks and registrations that are still in flight.
      *
      * <p>Wait for asynchronous writes before closing. In-flight requests to a cluster fail: writes
      * that may have been sent with {@link OutcomeUnknownException}, and all other requests with

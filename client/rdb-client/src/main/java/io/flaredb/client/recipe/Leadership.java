@@ -15,7 +15,9 @@ public interface Leadership extends HeldLock {
      * @return false if the caller is no longer the leader; nothing was changed
      * @throws UnavailableException if the cluster is unavailable, or if another call of this method
      *     is in flight; nothing was changed
-     * @throws OutcomeUnknownException if no response arrived; the leadership is then lost
+     * @throws OutcomeUnknownException if no response arrived in time. The write may still be in
+     *     flight, and a late response updates the token. The leadership is lost if the write ends
+     *     without a response.
      */
     boolean proclaim(Bytes value);
 

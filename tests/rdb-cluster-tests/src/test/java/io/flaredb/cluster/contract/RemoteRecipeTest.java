@@ -12,9 +12,11 @@ import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.OperationRunner;
@@ -55,6 +57,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -333,6 +336,134 @@ class RemoteRecipeTest extends RecipeContract {
         });
 
         awaitTrue(() -> keysOf(utf8("release/")).isEmpty());
+    }
+
+    @Test
+    void aProclaimThatExceedsTheTimeoutOfItsViewKeepsTheLeadership() throws Exception {
+        Recipes recipes = otherClient().withTimeout(Duration.ofMillis(1)).recipes();
+        Leadership leadership = recipes.election("hasty", LONG_TTL).campaign("a");
+
+        for (int i = 0; i < 50; i++) {
+            result(leadership.proclaimAsync(utf8("b")).exceptionally(timedOut -> false));
+            assertThat(leadership.isHeld()).isTrue();
+        }
+    }
+
+    @Test
+    void aProclaimContinuesAfterTheTimeoutOfItsViewAndUpdatesTheToken() throws Exception {
+        Recipes recipes = patientClient().withTimeout(Duration.ofMillis(50)).recipes();
+        Leadership leadership = recipes.election("late-proclaim", LONG_TTL).campaign("a");
+        CompletableFuture<Throwable> failure = new CompletableFuture<>();
+
+        cluster.restart(() ->
+                failure.complete(leadership.proclaimAsync(utf8("b")).handle((_, e) -> e).join()));
+
+        assertThat(result(failure)).isInstanceOf(OutcomeUnknownException.class);
+        var unknown = (OutcomeUnknownException) result(failure);
+        Awaitility.await()
+                .atMost(Duration.ofMinutes(1))
+                .ignoreException(OutcomeUnknownException.class)
+                .until(unknown::resolve, WriteOutcome.Swap.class::isInstance);
+        assertThat(db.cas().get(utf8("late-proclaim")).orElseThrow().value()).isEqualTo(utf8("b"));
+        assertThat(leadership.isHeld()).isTrue();
+        assertThat(guardedWrite(leadership)).isInstanceOf(CasBatchResult.Swapped.class);
+    }
+
+    @Test
+    void closingAClientAwaitsTheReleaseOfALock() throws Exception {
+        assertClosingAwaitsTheRelease(
+                utf8("closing/lock"),
+                (recipes, key) -> recipes.lock(key, LONG_TTL).acquire()::closeAsync);
+    }
+
+    @Test
+    void closingAClientAwaitsAReleaseBehindAProclaim() throws Exception {
+        assertClosingAwaitsTheRelease(
+                utf8("closing/election"),
+                (recipes, key) -> {
+                    Leadership leadership = recipes.election(key, LONG_TTL).campaign("a");
+                    return () ->
+                            List.of(leadership.proclaimAsync(utf8("b")), leadership.closeAsync());
+                });
+    }
+
+    @Test
+    void closingAClientAwaitsTheReleaseOfARegistration() throws Exception {
+        assertClosingAwaitsTheRelease(
+                utf8("closing/registration"),
+                (recipes, key) -> recipes.register(key, utf8("a"), LONG_TTL)::closeAsync);
+    }
+
+    private interface KeyHolder {
+        /** Takes a key, and returns an action that starts its release. */
+        Supplier<?> take(Recipes recipes, Bytes key) throws InterruptedException;
+    }
+
+    /** Releases a key and closes its client during an outage. */
+    private void assertClosingAwaitsTheRelease(Bytes key, KeyHolder holder) throws Exception {
+        FlareDb client = patientClient();
+        try (Timer timer = stoppedTimer()) {
+            RecipeResources recipes = recipes(client, client.watches().async(), timer);
+            Supplier<?> release = holder.take(locksOf(recipes), key);
+            FutureTask<?> close =
+                    new FutureTask<>(() -> {
+                        recipes.close();
+                        client.close();
+                        return true;
+                    });
+
+            cluster.restart(() -> {
+                var _ = release.get();
+                Thread closer = Thread.ofPlatform().daemon().start(close);
+                awaitTrue(() -> close.isDone() || closer.getState() == Thread.State.WAITING);
+            });
+
+            result(close);
+            assertThat(keysOf(key)).isEmpty();
+        }
+    }
+
+    @Test
+    void closingAClientRepeatsARevocationThatWaitsForItsRetry() throws Exception {
+        Bytes name = utf8("retried");
+        FlareDb writer = otherClient();
+        AtomicBoolean unavailable = new AtomicBoolean();
+        Supplier<Duration> timeout =
+                () -> {
+                    if (unavailable.get()) {
+                        throw new UnavailableException("injected failure");
+                    }
+                    return LocalCluster.CLIENT_OPTIONS.timeout();
+                };
+        var leases = (AsyncLeaseClient) db.leases().async();
+        try (Timer timer = stoppedTimer()) {
+            RecipeResources recipes =
+                    new RecipeResources(
+                            (AsyncCasClient) writer.cas().async(),
+                            new AsyncLeaseClient(
+                                    leases.kv(),
+                                    leases.runner().withTimeout(timeout),
+                                    leases.renewer()),
+                            new SilentWatches(),
+                            timer,
+                            ForkJoinPool.commonPool());
+            HeldLock held = locksOf(recipes).lock(name, LONG_TTL).acquire();
+            writer.close(); // the delete fails, so the release revokes the lease
+            unavailable.set(true);
+            held.close();
+            unavailable.set(false);
+
+            recipes.close();
+
+            assertThat(keysOf(name)).isEmpty();
+        }
+    }
+
+    /** Returns a timer that runs no action until it is closed. */
+    private Timer stoppedTimer() {
+        Timer timer = new Timer("stopped");
+        timer.after(0, testEnded::join);
+        return timer;
     }
 
     @Test

@@ -414,12 +414,12 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                 functionExecutor);
     }
 
-    /** Returns a client whose operations have another timeout. */
-    public AsyncCasClient withTimeout(Duration timeout) {
+    /** Returns a client whose operations have at least the given timeout. */
+    public AsyncCasClient withMinTimeout(Duration timeout) {
         return new AsyncCasClient(
                 kv,
                 leaderKv,
-                runner.withTimeout(() -> timeout),
+                runner.withMinTimeout(timeout),
                 retry,
                 updates,
                 functionExecutor,

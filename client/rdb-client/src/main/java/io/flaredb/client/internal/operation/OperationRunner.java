@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CasBatchResult;
@@ -87,6 +88,10 @@ public final class OperationRunner {
     /** Returns a runner that asks for the timeout of each operation. */
     public OperationRunner withTimeout(Supplier<Duration> timeout) {
         return new OperationRunner(options, lifecycle, completionExecutor, timeout);
+    }
+
+    OperationRunner withMinTimeout(Duration min) {
+        return withTimeout(() -> Comparators.max(timeout.get(), min));
     }
 
     /** Returns a runner for the asynchronous API, whose dependent stages may block. */

@@ -51,6 +51,7 @@ final class KeyRegistration implements Registration, WatchListener {
             AsyncCasKv cas,
             AsyncLeaseClient leases,
             AsyncWatches watches,
+            PendingReleases releases,
             Timer timer,
             Executor executor) {}
 
@@ -213,6 +214,7 @@ final class KeyRegistration implements Registration, WatchListener {
         }
         if (!started.isDone()) {
             closed = true;
+            client.releases().add(stopped);
             release();
             started.completeExceptionally(
                     error instanceof OutcomeUnknownException || error instanceof LeaseEndedException
@@ -290,6 +292,7 @@ final class KeyRegistration implements Registration, WatchListener {
     }
 
     private CompletableFuture<Void> stop() {
+        client.releases().add(stopped);
         loop.execute(() -> {
             if (!closed) {
                 closed = true;

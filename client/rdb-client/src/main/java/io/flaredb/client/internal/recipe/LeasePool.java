@@ -35,6 +35,9 @@ final class LeasePool {
     private final List<PooledLease> idle = new ArrayList<>();
     private final Map<LeaseId, CompletableFuture<Void>> revocations = new HashMap<>();
 
+    /** The leases whose revocation has failed and waits for its retry. */
+    private final Map<PooledLease, Delay> retries = new HashMap<>();
+
     /** A lease with a loss callback that each borrower can replace. */
     static final class PooledLease {
         private final Lease lease;
@@ -134,6 +137,7 @@ final class LeasePool {
     }
 
     private void revoke(PooledLease lease, long startNanos) {
+        retries.remove(lease);
         CompletableFuture<Void> revocation = revoker.revoke(lease.id(), lease.keys);
         revocations.put(lease.id(), revocation);
         loop.when(
@@ -143,11 +147,10 @@ final class LeasePool {
                     revocations.remove(lease.id());
                     long spentNanos = System.nanoTime() - startNanos;
                     if (isTransient(error) && spentNanos < lease.ttl.toNanos()) {
-                        loop.after(
-                                Math.max(
-                                        REVOKE_RETRY_NANOS,
-                                        Math.min(spentNanos / 2, MAX_REVOKE_RETRY_NANOS)),
-                                () -> revoke(lease, startNanos));
+                        long delayNanos =
+                                Math.clamp(
+                                        spentNanos / 2, REVOKE_RETRY_NANOS, MAX_REVOKE_RETRY_NANOS);
+                        retries.put(lease, loop.after(delayNanos, () -> revoke(lease, startNanos)));
                     }
                 });
     }
@@ -157,13 +160,19 @@ final class LeasePool {
         return error instanceof UnavailableException || error instanceof OutcomeUnknownException;
     }
 
-    /** Revokes the idle leases. The future completes when no revocation is in flight. */
+    /**
+     * Revokes the idle leases, and retries failed revocations at once. The future completes when no
+     * revocation is in flight, and never fails.
+     */
     CompletableFuture<Void> drain() {
         for (PooledLease lease : idle) {
             lease.eviction.cancel();
             discard(lease);
         }
         idle.clear();
-        return CompletableFuture.allOf(revocations.values().toArray(CompletableFuture<?>[]::new));
+        retries.values().forEach(Delay::cancel);
+        List.copyOf(retries.keySet()).forEach(this::discard);
+        return CompletableFuture.allOf(revocations.values().toArray(CompletableFuture<?>[]::new))
+                .exceptionally(expiresInstead -> null);
     }
 }

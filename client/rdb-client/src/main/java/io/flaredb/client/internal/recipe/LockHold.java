@@ -10,6 +10,7 @@ import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.recipe.CoordinationLoop.Delay;
@@ -246,6 +247,7 @@ final class LockHold implements Leadership, LockManager.Contender {
             markLost();
         }
         closing = true;
+        manager.releases.add(released);
         manager.loop.execute(this::startRelease);
         return manager.loop.awaitAtMost(released, callTimeout);
     }
@@ -343,28 +345,61 @@ final class LockHold implements Leadership, LockManager.Contender {
         return result;
     }
 
+    /**
+     * The call timeout ends only the caller's wait. The write continues, because the leadership is
+     * lost if the write ends without a response.
+     */
     private void writeValue(Bytes value, CompletableFuture<Boolean> result) {
         proclaiming = true;
-        manager.loop.when(
+        CompletableFuture<CasResult> write =
                 manager.cas
-                        .withTimeout(callTimeout)
-                        .put(keys.name(), token, value, Expiry.lease(lease.id())),
+                        .withMinTimeout(callTimeout)
+                        .put(keys.name(), token, value, Expiry.lease(lease.id()));
+        // Completes after the token was updated, unlike the write itself.
+        CompletableFuture<CasResult> ended = new CompletableFuture<>();
+        Delay timeout =
+                manager.loop.after(
+                        callTimeout.toNanos(),
+                        () -> result.completeExceptionally(stillInFlight(ended)));
+        manager.loop.when(
+                write,
                 outcome -> {
+                    timeout.cancel();
                     if (outcome instanceof CasResult.Swapped swapped) {
                         token = swapped.version();
                     }
                     proclaimEnded(outcome instanceof CasResult.Swapped);
+                    ended.complete(outcome);
                     result.complete(outcome instanceof CasResult.Swapped);
                 },
                 error -> {
+                    timeout.cancel();
                     boolean leaseEnded = error instanceof LeaseEndedException;
                     proclaimEnded(!leaseEnded && !(error instanceof OutcomeUnknownException));
+                    ended.completeExceptionally(error);
                     if (leaseEnded) {
                         result.complete(false);
                     } else {
                         result.completeExceptionally(error);
                     }
                 });
+    }
+
+    private OutcomeUnknownException stillInFlight(CompletableFuture<CasResult> write) {
+        return new OutcomeUnknownException(
+                        "the proclaim in election %s has no response after %d ms; it may still be applied"
+                                .formatted(keys.name(), callTimeout.toMillis()),
+                        null,
+                        () -> outcomeOf(write))
+                .withExecutor(manager.executor);
+    }
+
+    private CompletableFuture<WriteOutcome> outcomeOf(CompletableFuture<CasResult> write) {
+        return write.<WriteOutcome>thenApply(WriteOutcome.Swap::new)
+                .exceptionallyCompose(error ->
+                        Futures.unwrap(error) instanceof OutcomeUnknownException unknown
+                                ? unknown.resolveAsync(Runnable::run)
+                                : CompletableFuture.completedFuture(new WriteOutcome.NotApplied()));
     }
 
     private void proclaimEnded(boolean tokenIsCurrent) {

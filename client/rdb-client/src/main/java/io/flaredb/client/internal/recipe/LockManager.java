@@ -34,6 +34,7 @@ final class LockManager {
     final AsyncCasClient cas;
     final CoordinationLoop loop;
     final LeasePool leases;
+    final PendingReleases releases = new PendingReleases();
 
     final LockConfirmer confirmer;
 
@@ -98,8 +99,9 @@ final class LockManager {
     }
 
     /**
-     * Fails all requests and marks all held locks as lost. Waits up to a second for the revocation
-     * of the leases that hold no lock, so that this client's waiters do not delay other clients.
+     * Fails all requests and marks all held locks as lost. Waits up to a second for the releases in
+     * flight and for the revocation of the leases that hold no lock, so that their keys do not
+     * delay other clients.
      */
     void close() {
         CompletableFuture<Void> revoked = endContenders();
@@ -118,7 +120,10 @@ final class LockManager {
             closed = true;
             List.copyOf(contenders).forEach(Contender::onClientClosed);
             List.copyOf(queues.values()).forEach(LockQueue::close);
-            leases.drain().whenComplete((done, error) -> revoked.complete(null));
+            CompletableFuture<Void> drained = leases.drain();
+            releases.allEnded() // each release ends by passing its lease to the pool
+                    .thenComposeAsync(_ -> leases.drain(), loop::execute)
+                    .runAfterBoth(drained, () -> revoked.complete(null));
         });
         return revoked;
     }

@@ -35,7 +35,8 @@ public final class RecipeResources {
                         timer,
                         executor);
         this.registrations =
-                new KeyRegistration.Client(cas, leases, watches, timer, locks.executor);
+                new KeyRegistration.Client(
+                        cas, leases, watches, locks.releases, timer, locks.executor);
         this.timer = timer;
     }
 

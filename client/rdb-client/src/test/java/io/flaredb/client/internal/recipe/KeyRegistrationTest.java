@@ -68,6 +68,7 @@ class KeyRegistrationTest {
                             silent(AsyncCasKv.class),
                             new AsyncLeaseClient(store, runner, renewer),
                             silent(AsyncWatches.class),
+                            new PendingReleases(),
                             timer,
                             Runnable::run);
 
