@@ -12,7 +12,6 @@ import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
@@ -132,7 +131,7 @@ public final class LeaseKeyIndex {
             }
             if (!writes.isEmpty()) {
                 found = true;
-                holding(lock.readLock(), () -> engine.replicas().stageRegionState(writes));
+                whileAdding(() -> engine.replicas().stageRegionState(writes));
             }
             start = page.resumeKey();
         }
@@ -157,7 +156,7 @@ public final class LeaseKeyIndex {
             }
         }
         if (attaches) {
-            holding(lock.readLock(), commit);
+            whileAdding(commit);
         } else {
             commit.run();
         }
@@ -175,7 +174,7 @@ public final class LeaseKeyIndex {
      * Checks the next page of entries, if any may be stale, and removes those that are. One thread
      * at a time may call it.
      *
-     * @return whether it has removed an entry
+     * @return whether it has found a stale entry
      */
     public boolean removeStale() {
         Bytes start = nextToCheck;
@@ -188,7 +187,15 @@ public final class LeaseKeyIndex {
         List<Entry> suspects = page.entries().stream().filter(this::isStale).toList();
         for (int i = 0; i < suspects.size(); i += ENTRIES_PER_LOCK) {
             List<Entry> part = suspects.subList(i, Math.min(i + ENTRIES_PER_LOCK, suspects.size()));
-            holding(lock.writeLock(), () -> removeIfStale(part));
+            // Waiting for one slow commit would make the commits of all other regions wait too.
+            if (!lock.writeLock().tryLock()) {
+                return true;
+            }
+            try {
+                removeIfStale(part);
+            } finally {
+                lock.writeLock().unlock();
+            }
         }
         nextToCheck = page.resumeKey();
         return !suspects.isEmpty();
@@ -214,12 +221,12 @@ public final class LeaseKeyIndex {
         return new Mutation(FAMILY, PREFIX.concat(leaseId).concat(key), null);
     }
 
-    private static void holding(Lock held, Runnable action) {
-        held.lock();
+    private void whileAdding(Runnable action) {
+        lock.readLock().lock();
         try {
             action.run();
         } finally {
-            held.unlock();
+            lock.readLock().unlock();
         }
     }
 }

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.concurrent.locks.LockSupport;
 
 /**
@@ -14,8 +15,8 @@ import java.util.concurrent.locks.LockSupport;
  * <p>An iterator holds one block of each level 0 file and of each lower level, and a block is at
  * least as large as its value. RocksDB does not limit these blocks, because a strict block cache
  * would fail the reads of a state machine too. A write of a large value therefore waits until level
- * 0 is short, and a scan waits until its blocks fit beside those of other scans. Small values never
- * wait. Thread-safe.
+ * 0 is short, and a scan waits until its blocks fit beside those of other scans. A store without
+ * large values never waits. Thread-safe.
  */
 public final class LargeValueLimiter {
     private static final int LARGE_BYTES = 128 << 10;
@@ -31,8 +32,13 @@ public final class LargeValueLimiter {
 
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
-    /** After this many polls without a running job, compaction is paused or has failed. */
-    private static final int MAX_IDLE_POLLS = 500;
+    /**
+     * Limits the wait of a write to about a second, because its region's renewals wait behind it.
+     */
+    static final int MAX_POLLS = 500;
+
+    /** A large value that has not been written or read for this long may be gone. */
+    private static final long MEMORY_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     /** The memory of one scan. */
     public interface Reservation extends AutoCloseable {
@@ -42,17 +48,25 @@ public final class LargeValueLimiter {
 
     private final RocksStore store;
     private final long budgetBytes;
+    private final Runnable pause;
     private final int scanBudgetKib;
     private final Semaphore scanKib;
 
-    /** By column family, the largest value that was written or read since the store opened. */
+    /** By column family, the largest value that was written or read recently. */
     private final AtomicIntegerArray largestBytes =
             new AtomicIntegerArray(ColumnFamily.values().length);
+
+    private final AtomicLongArray observedNanos = new AtomicLongArray(ColumnFamily.values().length);
 
     /** The file limit of the last large write, or 0 if level 0 has been compacted since. */
     private volatile int currentFileLimit;
 
     LargeValueLimiter(RocksStore store, long budgetBytes) {
+        this(store, budgetBytes, () -> LockSupport.parkNanos(POLL_NANOS));
+    }
+
+    LargeValueLimiter(RocksStore store, long budgetBytes, Runnable pause) {
+        this.pause = pause;
         this.store = store;
         this.budgetBytes = budgetBytes;
         this.scanBudgetKib = Math.clamp(budgetBytes / ITERATORS * 2 / 1_024, 1, Integer.MAX_VALUE);
@@ -61,36 +75,39 @@ public final class LargeValueLimiter {
 
     /** Records the size of a value. After a restart, only reads reveal the stored ones. */
     void observe(ColumnFamily family, int valueBytes) {
-        if (valueBytes >= LARGE_BYTES && valueBytes > largestBytes.get(family.ordinal())) {
+        if (valueBytes >= LARGE_BYTES) {
+            observedNanos.set(family.ordinal(), System.nanoTime());
             largestBytes.accumulateAndGet(family.ordinal(), valueBytes, Math::max);
         }
     }
 
-    /** Blocks until level 0 may receive the large values among the mutations. */
+    /**
+     * Blocks until level 0 may receive the large values among the mutations, or for about a second.
+     */
     void awaitLevel0(List<Mutation> mutations) {
+        int polls = 0;
         for (int i = 0; i < mutations.size(); i++) {
             Mutation mutation = mutations.get(i);
             byte[] value = mutation.stored();
             if (value != null && value.length >= LARGE_BYTES) {
                 observe(mutation.family(), value.length);
-                awaitLevel0(mutation.family(), value.length);
+                for (;
+                        polls < MAX_POLLS && isLevel0Full(mutation.family(), value.length);
+                        polls++) {
+                    pause.run();
+                }
             }
         }
     }
 
-    private void awaitLevel0(ColumnFamily family, int valueBytes) {
+    private boolean isLevel0Full(ColumnFamily family, int valueBytes) {
         long limit = Math.max(MIN_LEVEL_0_FILES, budgetBytes / ITERATORS / valueBytes);
         if (limit >= RocksOptionsFactory.LEVEL_0_STOP_FILES) {
-            return;
+            return false;
         }
         currentFileLimit = (int) limit;
-        int idlePolls = 0;
         // The memtables are read first, so that a flush in between is not missed.
-        while (store.unflushedMemtables(family) + store.level0Files(family) >= limit
-                && idlePolls < MAX_IDLE_POLLS) {
-            idlePolls = store.isRunningJobs() ? 0 : idlePolls + 1;
-            LockSupport.parkNanos(POLL_NANOS);
-        }
+        return store.unflushedMemtables(family) + store.level0Files(family) >= limit;
     }
 
     /**
@@ -119,6 +136,10 @@ public final class LargeValueLimiter {
         int valueKib = largestBytes.get(family.ordinal()) >> 10;
         if (valueKib == 0) {
             return () -> {};
+        }
+        if (System.nanoTime() - observedNanos.get(family.ordinal()) > MEMORY_NANOS) {
+            largestBytes.set(
+                    family.ordinal(), 0); // for the next scans, unless this one finds it again
         }
         int kib =
                 (int)

@@ -606,11 +606,6 @@ public final class RocksStore implements AutoCloseable {
         return property(family, "rocksdb.num-immutable-mem-table");
     }
 
-    boolean isRunningJobs() {
-        return statistic(RocksStatistic.RUNNING_COMPACTIONS) > 0
-                || statistic(RocksStatistic.RUNNING_FLUSHES) > 0;
-    }
-
     private long property(ColumnFamily family, String name) {
         try {
             return Long.parseLong(rocks.getProperty(handle(family), name));

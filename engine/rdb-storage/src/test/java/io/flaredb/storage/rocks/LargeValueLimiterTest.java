@@ -13,8 +13,11 @@ import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.file.Path;
+import java.util.Collections;
+import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -48,23 +51,48 @@ class LargeValueLimiterTest {
     @Test
     void largeValueWaitsUntilLevel0IsCompacted() throws Exception {
         addLevel0Files(5);
+        AtomicInteger pauses = new AtomicInteger();
+        var limiter =
+                new LargeValueLimiter(
+                        store,
+                        HeapBudget.PINNED_BLOCKS.bytes(),
+                        () -> {
+                            if (pauses.incrementAndGet() == 3) {
+                                store.compact(RAW, KeyRange.ALL);
+                            }
+                        });
 
-        FutureTask<Boolean> write = startUntilWaitingOrDone(() -> write(HUGE_BYTES));
+        limiter.awaitLevel0(hugeValues(1));
 
-        assertThat(store.get(RAW, key(HUGE_BYTES).unsafeArray()) == null).isTrue();
-        assertThat(store.compactionBacklog()).isEqualTo(RocksOptionsFactory.LEVEL_0_STOP_FILES);
-        setCompacting(true);
-        assertThat(write.get()).isTrue();
-        await().until(() -> store.compactionBacklog() == 0);
+        assertThat(pauses).hasValue(3);
     }
 
     @Test
-    void largeValueIsWrittenWhileCompactionIsPaused() throws Exception {
+    void writeOfManyLargeValuesWaitsOnlyOnceWhileCompactionIsPaused() throws Exception {
+        addLevel0Files(5);
+        AtomicInteger pauses = new AtomicInteger();
+
+        new LargeValueLimiter(store, HeapBudget.PINNED_BLOCKS.bytes(), pauses::incrementAndGet)
+                .awaitLevel0(hugeValues(3));
+
+        assertThat(pauses).hasValue(LargeValueLimiter.MAX_POLLS);
+    }
+
+    @Test
+    void largeValueMakesAShortLevel0ABacklogUntilItIsCompacted() throws Exception {
         addLevel0Files(5);
 
         write(HUGE_BYTES);
 
         assertThat(store.get(RAW, key(HUGE_BYTES).unsafeArray())).hasSize(HUGE_BYTES);
+        assertThat(store.compactionBacklog())
+                .isGreaterThanOrEqualTo(RocksOptionsFactory.LEVEL_0_STOP_FILES);
+        setCompacting(true);
+        await().until(() -> store.compactionBacklog() < 4);
+    }
+
+    private static List<Mutation> hugeValues(int count) {
+        return Collections.nCopies(count, new Mutation(RAW, key(HUGE_BYTES), new byte[HUGE_BYTES]));
     }
 
     @Test

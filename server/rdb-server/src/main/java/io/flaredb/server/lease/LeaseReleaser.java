@@ -36,8 +36,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Has the keys of one region's ended leases deleted, during one {@link LeaderTenure}. Never blocks.
- * Thread-safe.
+ * Drives the deletion of the keys of one region's ended leases, during one {@link LeaderTenure}.
+ * Never blocks. Thread-safe.
  *
  * <p>An ended lease stays stored until its keys are gone. Its release normally starts when its end
  * is applied. A scan of the region's leases starts the others: those that an earlier leader has

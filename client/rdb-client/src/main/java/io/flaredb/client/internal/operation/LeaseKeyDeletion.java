@@ -30,8 +30,8 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Has the keys of some ended leases deleted. The leases share one series of requests to each
- * region, and each request gets the full timeout. Only for nodes.
+ * Deletes the keys of some ended leases, by requests to their regions. The leases share one series
+ * of requests to each region, and each request gets the full timeout. Only for nodes.
  */
 public final class LeaseKeyDeletion {
     private static final int CONCURRENT_REGIONS = 16;
