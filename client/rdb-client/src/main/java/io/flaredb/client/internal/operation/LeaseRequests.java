@@ -115,7 +115,10 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                 : new WriteOutcome.Written();
     }
 
-    /** Makes the resolution of a revocation also delete the keys if the lease has ended. */
+    /**
+     * Makes the resolution of a revocation also delete the keys if the lease has ended. It must not
+     * repeat the revocation, because the lease may be live.
+     */
     private Throwable releasingOnResolve(Bytes id, KeyRange keys, Throwable failure) {
         if (!(failure instanceof OutcomeUnknownException unknown)) {
             return failure;
@@ -129,20 +132,10 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                     return Futures.mapFailure(
                                     unknown.resolveAsync(Runnable::run),
                                     again -> releasingOnResolve(id, keys, again))
-                            .thenCompose(outcome -> resolution.resumeRelease(id, keys, outcome));
+                            .thenCompose(outcome ->
+                                    resolution.releaseEnded(
+                                            id, keys, KEY_DELETION_UNSPECIFIED, outcome));
                 });
-    }
-
-    /** A revocation that was not applied must not be repeated, because its lease may be live. */
-    private CompletableFuture<WriteOutcome> resumeRelease(
-            Bytes id, KeyRange keys, WriteOutcome outcome) {
-        return releaseEnded(
-                id,
-                keys,
-                outcome instanceof WriteOutcome.Written
-                        ? KEY_DELETION_WAITING
-                        : KEY_DELETION_UNSPECIFIED,
-                outcome);
     }
 
     /** Waits until the lease's keys are deleted, if it has ended, and returns {@code outcome}. */

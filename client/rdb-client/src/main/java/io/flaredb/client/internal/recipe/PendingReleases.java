@@ -11,6 +11,7 @@ import java.util.concurrent.ConcurrentHashMap;
 final class PendingReleases {
     private final Set<CompletableFuture<Void>> releases = ConcurrentHashMap.newKeySet();
 
+    @SuppressWarnings("UndefinedEquals") // futures are compared by identity
     void add(CompletableFuture<Void> release) {
         releases.add(release);
         release.whenComplete((done, error) -> releases.remove(release));
