@@ -396,6 +396,7 @@ class ArchitectureTest {
                         "store.ClusterClient$PageLimit",
                         "pd.PdChannel",
                         "recipe.DelegatedLocks",
+                        "recipe.DelegatedLocks$Acquisition",
                         "session.SessionExpiredException",
                         "spi.CrossRegionException",
                         "spi.StoreNotWritableException",

@@ -384,8 +384,8 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     complete(followers.getLast().replicas().getFirst().group().snapshot());
                     damage(followers.getLast(), "a");
                     followers.getLast().crash(FOREVER);
-                    cluster.storeOf(leader).crash(SECOND);
-
+                    // After 3 s without a leader, an unchecked copy would be sent.
+                    cluster.storeOf(leader).crash(SECOND / 2);
                     followers.forEach(SimulatedStore::restart);
 
                     assertNothingIsCopied();
