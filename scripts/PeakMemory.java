@@ -7,6 +7,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
@@ -34,6 +35,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiConsumer;
 import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -96,6 +98,7 @@ class PeakMemory {
         switch (load) {
             case "values" -> values();
             case "scans" -> scans();
+            case "ranges" -> ranges();
             case "revisions" -> revisions();
             case "leases" -> leases();
             default -> regions();
@@ -151,32 +154,54 @@ class PeakMemory {
         });
     }
 
+    void ranges() {
+        var put = PutRequest.newBuilder().setValue(ByteString.copyFrom(noise(ETCD_VALUE_BYTES))).build();
+        Instant end = Instant.now().plus(duration);
+        withEtcdClients(2 * CLIENTS, end, (client, channel) -> {
+            var kv = KVGrpc.newBlockingV2Stub(channel).withDeadlineAfter(30, TimeUnit.SECONDS);
+            ByteString key = ByteString.copyFromUtf8("w/" + random(500));
+            var range = RangeRequest.newBuilder().setKey(key).setRangeEnd(ByteString.copyFromUtf8("w0"));
+            switch (client % 4) {
+                case 0 -> attempt(() -> kv.put(put.toBuilder().setKey(key).build()));
+                case 1 -> attempt(() -> watch(channel, /* startRevision= */ 1, Instant.now().plusSeconds(3)));
+                default -> attempt(() -> kv.range(range.setLimit(1 + random(16)).build()));
+            }
+        });
+    }
+
     void revisions() {
         Instant end = Instant.now().plus(duration);
-        inParallel(CLIENTS + 2, client -> {
+        withEtcdClients(CLIENTS + 2, end, (client, channel) -> {
+            if (client < CLIENTS) {
+                attempt(() -> watch(channel, /* startRevision= */ 0, end));
+            } else {
+                writeRevisions(channel, "w/" + client);
+            }
+        });
+    }
+
+    void withEtcdClients(int clients, Instant end, BiConsumer<Integer, ManagedChannel> step) {
+        inParallel(clients, client -> {
             String address = addresses.get(nodes.length + client % nodes.length);
             ManagedChannel channel =
                     Grpc.newChannelBuilder(address, InsecureChannelCredentials.create())
                             .maxInboundMessageSize(Integer.MAX_VALUE)
                             .build();
             while (Instant.now().isBefore(end)) {
-                if (client < CLIENTS) {
-                    attempt(() -> watch(channel, end));
-                } else {
-                    writeRevisions(channel, "w/" + client);
-                }
+                step.accept(client, channel);
             }
             channel.shutdownNow();
         });
     }
 
-    void watch(ManagedChannel channel, Instant end) throws StatusException, InterruptedException {
+    void watch(ManagedChannel channel, long startRevision, Instant end) throws StatusException, InterruptedException {
         var call = WatchGrpc.newBlockingV2Stub(channel)
                 .withDeadlineAfter(Duration.between(Instant.now(), end))
                 .watch();
         var request = WatchCreateRequest.newBuilder()
                 .setKey(ByteString.copyFromUtf8("w/"))
                 .setRangeEnd(ByteString.copyFromUtf8("w0"))
+                .setStartRevision(startRevision)
                 .setPrevKv(true);
         try {
             call.write(WatchRequest.newBuilder().setCreateRequest(request).build());

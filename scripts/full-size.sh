@@ -16,20 +16,14 @@
 #   2  invalid option, or the run could not be set up
 set -uo pipefail
 
-fail() {
-    echo "full-size: $*" >&2
-    exit 2
-}
-
 mib=4096 logs=
 scripts=$(dirname "$(readlink -f "$0")")
 checkout=$scripts/..
+# shellcheck source=scripts/load-runner.sh
+. "$scripts/load-runner.sh"
 while [ $# -gt 0 ]; do
     case $1 in
-        -h | --help)
-            sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"
-            exit 0
-            ;;
+        -h | --help) print_help ;;
         --mib)
             [[ ${2-} =~ ^[1-9][0-9]{0,5}$ ]] || fail "$1 requires a positive number"
             mib=$2
@@ -44,20 +38,4 @@ while [ $# -gt 0 ]; do
     esac
     shift
 done
-launcher=$checkout/bin/flaredb
-"$launcher" --version >/dev/null || fail "cannot run $launcher"
-export FLAREDB_REBUILD=no # an edit during the run must not start a build
-. "$checkout/scripts/java.sh"
-find_java || exit 2
-
-work=$(mktemp -d) || exit 2
-trap '{ pkill -KILL -P $!; kill -KILL $!; wait; rm -rf "$work"; } 2>/dev/null' EXIT
-trap 'exit 2' INT TERM HUP
-logs=${logs:-$work}
-mkdir -p "$logs" || exit 2
-
-"$java_home/bin/java" -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m -Xmx1g \
-    --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
-    -Djava.util.logging.config.file=/dev/null -cp "$checkout/cli/rdb-cli/target/flaredb.jar" \
-    "$scripts/FullSize.java" "$launcher" "$work" "$logs" "$mib" &
-wait $!
+run_load FullSize.java 1024 "$mib"

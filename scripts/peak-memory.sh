@@ -13,6 +13,7 @@
 # Loads (default: all):
 #   values     8 clients write and read the largest values and batches
 #   scans      4 clients write the largest values to random keys, and 4 scan them
+#   ranges     4 etcd clients write the largest values, and 12 read ranges of them and their history
 #   revisions  8 etcd clients watch revisions of 1.4 to 34 MiB, with previous values
 #   leases     100,000 leases, each with a key
 #   regions    writes and reads in 300 regions, before and after the nodes are killed and restarted
@@ -23,20 +24,14 @@
 #   2  invalid option, or the run could not be set up
 set -uo pipefail
 
-fail() {
-    echo "peak-memory: $*" >&2
-    exit 2
-}
-
 mib=512 nodes=1 seconds=40 logs= loads=()
 scripts=$(dirname "$(readlink -f "$0")")
 checkout=$scripts/..
+# shellcheck source=scripts/load-runner.sh
+. "$scripts/load-runner.sh"
 while [ $# -gt 0 ]; do
     case $1 in
-        -h | --help)
-            sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"
-            exit 0
-            ;;
+        -h | --help) print_help ;;
         --mib | --nodes | --seconds)
             [[ ${2-} =~ ^[1-9][0-9]{0,5}$ ]] || fail "$1 requires a positive number"
             declare "${1#--}=$2"
@@ -47,26 +42,10 @@ while [ $# -gt 0 ]; do
             declare "${1#--}=$2"
             shift
             ;;
-        values | scans | revisions | leases | regions) loads+=("$1") ;;
+        values | scans | ranges | revisions | leases | regions) loads+=("$1") ;;
         *) fail "unknown option $1; see --help" ;;
     esac
     shift
 done
-[ ${#loads[@]} -gt 0 ] || loads=(values scans revisions leases regions)
-launcher=$checkout/bin/flaredb
-"$launcher" --version >/dev/null || fail "cannot run $launcher"
-export FLAREDB_REBUILD=no # an edit during the run must not start a build
-. "$checkout/scripts/java.sh"
-find_java || exit 2
-
-work=$(mktemp -d) || exit 2
-trap '{ pkill -KILL -P $!; kill -KILL $!; wait; rm -rf "$work"; } 2>/dev/null' EXIT
-trap 'exit 2' INT TERM HUP
-logs=${logs:-$work}
-mkdir -p "$logs" || exit 2
-
-"$java_home/bin/java" -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx2g \
-    --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
-    -Djava.util.logging.config.file=/dev/null -cp "$checkout/cli/rdb-cli/target/flaredb.jar" \
-    "$scripts/PeakMemory.java" "$launcher" "$work" "$logs" "$mib" "$nodes" "$seconds" "${loads[@]}" &
-wait $!
+[ ${#loads[@]} -gt 0 ] || loads=(values scans ranges revisions leases regions)
+run_load PeakMemory.java 2048 "$mib" "$nodes" "$seconds" "${loads[@]}"
