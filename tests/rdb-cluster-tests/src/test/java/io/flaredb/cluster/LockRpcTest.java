@@ -11,8 +11,11 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.store.BackendClusterClient;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.transport.ClientIdentity;
@@ -131,7 +134,8 @@ class LockRpcTest {
         assertThat(locks.acquire(request().setTimeoutMs(0).build()).hasLock()).isTrue();
 
         assertThat(locks.acquire(request().setTimeoutMs(0).build()).hasLock()).isFalse();
-        assertThat(locks.acquire(request().setTimeoutMs(200).build()).hasLock()).isFalse();
+        await().ignoreExceptions() // the first attempt may take longer
+                .until(() -> !locks.acquire(request().setTimeoutMs(200).build()).hasLock());
         awaitWaiters(0);
     }
 
@@ -166,7 +170,7 @@ class LockRpcTest {
                             return true;
                         }
                     };
-            var call = acquire(client, cancellation);
+            var call = acquire(client.newLocks(), request(), cancellation);
             awaitWaiters(1);
 
             held.close();
@@ -179,14 +183,7 @@ class LockRpcTest {
     @Test
     void valuesOfWaitersDoNotUseTheConnectionForRenewals() throws Exception {
         Timer timer = new Timer("test-timer");
-        Backend remote =
-                new RemoteBackend(
-                        cluster.placementAddress(),
-                        /* endpointsOnly= */ false,
-                        new ClientIdentity(InsecureChannelCredentials.create(), null, "test"),
-                        ClientMetrics.NONE,
-                        ClientThreads.unshared(null),
-                        timer);
+        Backend remote = remoteBackend(timer);
         Set<String> used = ConcurrentHashMap.newKeySet();
         Backend recording =
                 Reflection.newProxy(
@@ -197,10 +194,68 @@ class LockRpcTest {
                         });
         try (var client =
                 new BackendClusterClient(recording, new ForwardingTest.NoRegions(), timer)) {
-            assertThat(acquire(client, new CompletableFuture<>()).get().hasLock()).isTrue();
+            assertThat(
+                            acquire(client.newLocks(), request(), new CompletableFuture<>())
+                                    .get()
+                                    .hasLock())
+                    .isTrue();
         }
 
         assertThat(used).contains("watches").doesNotContain("lockWatches");
+    }
+
+    @Test
+    void candidateKeepsItsValueBehindACallThatGotTheLockTooLate() throws Exception {
+        Timer timer = new Timer("test-timer");
+        Backend remote = remoteBackend(timer);
+        CompletableFuture<Void> timedOut = new CompletableFuture<>();
+        Backend slow =
+                Reflection.newProxy(
+                        Backend.class,
+                        (_, method, arguments) -> {
+                            Object result = method.invoke(remote, arguments);
+                            return result instanceof KvSender kv
+                                    ? delayingPuts(kv, timedOut)
+                                    : result;
+                        });
+        try (var client = new BackendClusterClient(slow, new ForwardingTest.NoRegions(), timer)) {
+            DelegatedLocks store = client.newLocks();
+            var late = acquire(store, request().setTimeoutMs(0), new CompletableFuture<>());
+            await().until(() -> db.cas().get(name).isPresent());
+            var candidate = request().setValue(ByteString.copyFromUtf8("value"));
+            var next = acquire(store, candidate, new CompletableFuture<>());
+            awaitWaiters(1);
+            assertThatThrownBy(late::get).hasMessageContaining("has not responded");
+
+            timedOut.complete(null);
+
+            assertThat(next.get().getToken()).isEqualTo(holder().version());
+            assertThat(holder().value()).isEqualTo(Bytes.utf8("value"));
+        }
+    }
+
+    /** Withholds the responses to the puts of the holder's key. */
+    private KvSender delayingPuts(KvSender kv, CompletableFuture<Void> end) {
+        return Reflection.newProxy(
+                KvSender.class,
+                (_, method, arguments) -> {
+                    Object result = method.invoke(kv, arguments);
+                    return method.getName().equals("write")
+                                    && arguments[0] instanceof KvWrite<?, ?, ?> write
+                                    && write.keys().equals(List.of(name))
+                            ? end.thenCompose(_ -> (CompletableFuture<?>) result)
+                            : result;
+                });
+    }
+
+    private Backend remoteBackend(Timer timer) {
+        return new RemoteBackend(
+                cluster.placementAddress(),
+                /* endpointsOnly= */ false,
+                new ClientIdentity(InsecureChannelCredentials.create(), null, "test"),
+                ClientMetrics.NONE,
+                ClientThreads.unshared(null),
+                timer);
     }
 
     @Test
@@ -294,7 +349,10 @@ class LockRpcTest {
             var stub = FlareLockGrpc.newBlockingStub(connect(gateway.address().toString()));
             AcquireLockRequest timed = request().setTimeoutMs(1).build();
 
-            cluster.restart(() -> assertThat(stub.acquire(timed).hasLock()).isFalse());
+            cluster.restart(() ->
+                    assertThatThrownBy(() -> stub.acquire(timed))
+                            .hasMessageContainingAll(
+                                    "UNAVAILABLE", "has not responded within 301 ms"));
         }
         locks = FlareLockGrpc.newBlockingStub(connect(cluster.storeAddress()));
         await().ignoreExceptions()
@@ -473,11 +531,12 @@ class LockRpcTest {
         return call;
     }
 
-    private Future<AcquireLockResponse> acquire(
-            ClusterClient client, CompletableFuture<?> cancellation) {
-        return client.newLocks()
-                .acquire(
-                        request().build(),
+    private static Future<AcquireLockResponse> acquire(
+            DelegatedLocks store,
+            AcquireLockRequest.Builder request,
+            CompletableFuture<?> cancellation) {
+        return store.acquire(
+                        request.build(),
                         RegionContext.getDefaultInstance(),
                         "test",
                         change -> {},

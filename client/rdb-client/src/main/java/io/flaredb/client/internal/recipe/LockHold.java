@@ -267,7 +267,7 @@ final class LockHold implements Leadership, LockManager.Contender {
         releaseStarted = true;
         LockQueue queue = manager.queue(keys);
         Map.Entry<Bytes, VersionedValue> next =
-                queue != null && queue.showsFront() ? queue.firstWaiter(formerWaiterKey) : null;
+                queue != null && queue.allowsHandoff() ? queue.firstWaiter(formerWaiterKey) : null;
         stopWatching();
         if (lost.isDone() || !lease.isValid()) {
             releaseEnded(false);

@@ -145,6 +145,11 @@ final class LockQueue {
         return mirror.isSynced() && window.contains(keys.name());
     }
 
+    /** Returns whether the view has the first waiter's value, which a handoff copies. */
+    boolean allowsHandoff() {
+        return showsFront() && memory == null;
+    }
+
     @Nullable VersionedValue holder() {
         return mirror.entries().get(keys.name());
     }

@@ -215,9 +215,11 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void stopWaiting(long waitedNanos) {
+        // A slow response is a failure only if the caller could try another node.
+        boolean isCutOff = onOutage == OnOutage.FAIL && wait == Wait.ONLY_ATTEMPT;
         if (outage != null) {
             result.completeExceptionally(unavailable(outage));
-        } else if (timeoutNanos > 0) { // a slow response is not a failure
+        } else if (timeoutNanos > 0 && !isCutOff) {
             result.complete(Optional.empty());
         } else {
             String reason =
