@@ -110,6 +110,17 @@ class LeaseCostTest {
     }
 
     @Test
+    void revocationOfLongKeysSkipsTheRegionsBetweenThem() {
+        String padding = "x".repeat(300);
+        LeaseId lease = leaseWith(HOUR, "k10/" + padding, "k29/" + padding);
+
+        db.leases().revoke(lease);
+
+        assertThat(keyCount()).isZero();
+        assertThat(deletions()).isBetween(2L, 9L);
+    }
+
+    @Test
     void inspectionCallsOnlyTheRegionsOfItsKeys() {
         LeaseId lease = leaseWith(HOUR, "k25/a", "k12/a");
 

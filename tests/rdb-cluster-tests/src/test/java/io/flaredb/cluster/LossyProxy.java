@@ -46,6 +46,7 @@ final class LossyProxy implements AutoCloseable {
     private volatile boolean dropsAll;
     private volatile @Nullable ByteString replacement;
     private final Set<Class<?>> droppedTypes = ConcurrentHashMap.newKeySet();
+    private final Set<Class<?>> requestTypes = ConcurrentHashMap.newKeySet();
     private final List<ResolveWriteRequest> resolutions = new CopyOnWriteArrayList<>();
 
     LossyProxy(String pdAddress, String storeAddress) throws IOException {
@@ -128,6 +129,10 @@ final class LossyProxy implements AutoCloseable {
         dropsAll = true;
     }
 
+    void stopDropping() {
+        dropsAll = false;
+    }
+
     /** Sends another value under the request ID of each CAS put, as a copy of the client would. */
     void replaceValues(ByteString value) {
         replacement = value;
@@ -156,6 +161,10 @@ final class LossyProxy implements AutoCloseable {
         return droppedTypes.size();
     }
 
+    Set<Class<?>> requestTypes() {
+        return requestTypes;
+    }
+
     List<ResolveWriteRequest> resolutions() {
         return resolutions;
     }
@@ -180,6 +189,7 @@ final class LossyProxy implements AutoCloseable {
                     if (request instanceof ResolveWriteRequest resolution) {
                         resolutions.add(resolution);
                     }
+                    requestTypes.add(request.getClass());
                     try {
                         out.onNext(
                                 filter.apply(

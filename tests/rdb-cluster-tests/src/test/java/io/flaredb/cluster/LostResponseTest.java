@@ -20,6 +20,7 @@ import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -143,6 +144,7 @@ class LostResponseTest {
             CompletableFuture<Void> revocation = db.leases().async().revoke(revoked);
 
             expireAfterLostResponses(grant, revocation);
+            proxy.stopDropping();
 
             assertThat(resolve(grant))
                     .isInstanceOfSatisfying(
@@ -152,6 +154,9 @@ class LostResponseTest {
             assertThat(resolve(revocation)).isEqualTo(new WriteOutcome.Written());
         }
         assertThat(direct.cas().get(KEY)).isEmpty();
+        assertThat(proxy.requestTypes())
+                .as("a release would call every region")
+                .doesNotContain(LeaseReleaseRequest.class);
     }
 
     @Test

@@ -32,6 +32,7 @@ public record LeaseRanges(Bytes encoded) {
     private static final int MAX_RANGES = 64;
 
     private static final int MAX_BOUND_BYTES = 256;
+    private static final int MIN_ABBREVIATED_BOUND_BYTES = 32;
     private static final int MAX_SINGLE_KEYS_PER_REGION = 4;
     private static final short SINGLE_KEY = -1;
 
@@ -80,6 +81,20 @@ public record LeaseRanges(Bytes encoded) {
         Bytes first = Collections.min(all);
         Bytes prefix = first.slice(0, commonPrefixSize(first, Collections.max(all)));
         return List.of(shortened(KeyRange.startingWith(prefix).intersect(region)));
+    }
+
+    /**
+     * Shortens the bounds of a range as far as it stays inside its region. Long bounds would soon
+     * be joined with the ranges of other regions, and then cover all regions between them.
+     */
+    public static KeyRange abbreviated(KeyRange range, KeyRange region) {
+        for (int size = MIN_ABBREVIATED_BOUND_BYTES; size < MAX_BOUND_BYTES; size *= 2) {
+            KeyRange wider = KeyRangeSet.widen(range, size);
+            if (region.intersect(wider).equals(wider)) {
+                return sizeOf(List.of(wider)) < sizeOf(List.of(range)) ? wider : range;
+            }
+        }
+        return range;
     }
 
     /** Returns ranges that contain these and the added ones. */

@@ -2,6 +2,7 @@ package io.flaredb.server.lease;
 
 import com.google.common.collect.HashMultimap;
 import com.google.common.collect.Iterables;
+import com.google.common.collect.Lists;
 import com.google.common.collect.SetMultimap;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -118,7 +119,10 @@ public final class AttachmentChecker {
                                     Objects.requireNonNull(keysByLease.get(leaseId)),
                                     region);
                     if (!ranges.isEmpty()) {
-                        missing.put(leaseId, ranges);
+                        missing.put(
+                                leaseId,
+                                Lists.transform(
+                                        ranges, range -> LeaseRanges.abbreviated(range, region)));
                     }
                 };
         return lookup.readRanges(leaseIds, isScreened, onStatus)

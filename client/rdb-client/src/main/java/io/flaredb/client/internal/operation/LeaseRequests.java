@@ -102,7 +102,11 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
         return Futures.mapFailure(end(id), failure -> releasingOnResolve(id, keys, failure))
                 .thenCompose(response ->
-                        releaseEnded(id, keys, response.getKeyDeletion(), outcomeOf(response))
+                        releaseEnded(
+                                        requests ->
+                                                requests.awaitDeletion(
+                                                        id, keys, response.getKeyDeletion()),
+                                        outcomeOf(response))
                                 .thenApply(_ ->
                                         response.toBuilder()
                                                 .setKeyDeletion(KEY_DELETION_FINISHED)
@@ -116,8 +120,8 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
     }
 
     /**
-     * Makes the resolution of a revocation also delete the keys if the lease has ended. It must not
-     * repeat the revocation, because the lease may be live.
+     * Makes the resolution of a revocation also delete the keys if the lease has ended. It reads
+     * the lease first, because it must not repeat the revocation of a live one.
      */
     private Throwable releasingOnResolve(Bytes id, KeyRange keys, Throwable failure) {
         if (!(failure instanceof OutcomeUnknownException unknown)) {
@@ -134,14 +138,23 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                                     again -> releasingOnResolve(id, keys, again))
                             .thenCompose(outcome ->
                                     resolution.releaseEnded(
-                                            id, keys, KEY_DELETION_UNSPECIFIED, outcome));
+                                            requests -> requests.awaitDeletionIfEnded(id, keys),
+                                            outcome));
                 });
+    }
+
+    private CompletableFuture<Void> awaitDeletionIfEnded(Bytes id, KeyRange keys) {
+        return get(List.of(id), /* withKeyRanges= */ false)
+                .thenCompose(leases ->
+                        leases.get(0).getTtlMs() == 0
+                                ? awaitDeletion(id, keys, KEY_DELETION_WAITING)
+                                : CompletableFuture.completedFuture(null));
     }
 
     /** Waits until the lease's keys are deleted, if it has ended, and returns {@code outcome}. */
     private CompletableFuture<WriteOutcome> releaseEnded(
-            Bytes id, KeyRange keys, KeyDeletion state, WriteOutcome outcome) {
-        return awaitDeletion(id, keys, state)
+            Function<LeaseRequests, CompletableFuture<Void>> deletion, WriteOutcome outcome) {
+        return deletion.apply(this)
                 .handle((released, error) -> {
                     if (error == null) {
                         return outcome;
@@ -153,7 +166,7 @@ public record LeaseRequests(KvSender kv, Deadline deadline) {
                             cause,
                             () ->
                                     new LeaseRequests(kv, deadline.forResolution())
-                                            .releaseEnded(id, keys, state, outcome));
+                                            .releaseEnded(deletion, outcome));
                 });
     }
 
