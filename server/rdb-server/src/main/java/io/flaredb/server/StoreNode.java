@@ -291,7 +291,9 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private void raiseFormatFor(int version) {
-        if (version >= ClusterVersion.FORMAT_19) {
+        if (version >= ClusterVersion.FORMAT_20) {
+            engine.raiseFormat(20);
+        } else if (version >= ClusterVersion.FORMAT_19) {
             engine.raiseFormat(19);
         } else if (version >= ClusterVersion.FORMAT_18) {
             engine.raiseFormat(18);

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterVersion {
     /** The highest version that this release supports. */
-    public static final int LATEST = 17;
+    public static final int LATEST = 18;
 
     /**
      * The gate of format 18 (fingerprints in request IDs, wall-clock times in stamps), and of
@@ -29,6 +29,9 @@ public final class ClusterVersion {
 
     /** The gate of format 19: leases that record where their keys are. */
     public static final int FORMAT_19 = 17;
+
+    /** The gate of format 20: etcd users that record a repetition of their password. */
+    public static final int FORMAT_20 = 18;
 
     /**
      * The lowest version at which this release serves, beside the nodes of an earlier release. In a

@@ -42,7 +42,7 @@ import org.rocksdb.WriteBatch;
  */
 public final class StoreFormat {
     /** The newest format that this release knows. */
-    public static final int VERSION = 19;
+    public static final int VERSION = 20;
 
     /**
      * The format of the oldest release that serves beside this one. A directory has it from its

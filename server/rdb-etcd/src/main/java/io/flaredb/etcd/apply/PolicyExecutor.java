@@ -52,7 +52,8 @@ final class PolicyExecutor {
             case DISABLE -> disable();
             case USER_ADD -> addUser(change.getUserAdd());
             case USER_DELETE -> deleteUser(change.getUserDelete().getName());
-            case CHANGE_PASSWORD -> changePassword(change.getChangePassword());
+            case CHANGE_PASSWORD ->
+                    changePassword(change.getChangePassword(), change.getDetectsRepetition());
             case GRANT_ROLE -> grantRole(change.getGrantRole());
             case REVOKE_ROLE -> revokeRole(change.getRevokeRole());
             case ROLE_ADD -> addRole(change.getRoleAdd().getName());
@@ -122,8 +123,13 @@ final class PolicyExecutor {
         save();
     }
 
-    private void changePassword(User change) {
-        User.Builder user = user(change.getName()).setPasswordVersion(number);
+    private void changePassword(User change, boolean detectsRepetition) {
+        User.Builder user = user(change.getName());
+        if (detectsRepetition && user.getPassword().equals(change.getPassword())) {
+            user.setRepetitionVersion(number);
+        } else {
+            user.setPasswordVersion(number);
+        }
         if (!user.getOptions().getNoPassword()) {
             user.setPassword(change.getPassword());
         }

@@ -26,17 +26,17 @@ public final class Tokens {
             Pattern.compile("(([\\w.*+%-]{1,1536})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
 
     /**
-     * The purpose for which a token is presented. Two purposes accept some ended tokens, if this
-     * object has verified them before. A discarded key verifies no further token, because it may
-     * have leaked.
+     * The purpose for which a token is presented. Two purposes accept a token whose key has been
+     * discarded, if this object has verified it before. Such a key verifies no further token,
+     * because it may have leaked.
      */
     public enum Use {
         /** Needs a valid token. */
         REQUEST,
 
         /**
-         * A lease renewal, for which jetcd never logs in again. It continues while the user has the
-         * password hash with which the token was valid.
+         * A lease renewal, for which jetcd never logs in again. It continues until the user has a
+         * different password.
          */
         RENEWAL,
 
@@ -47,17 +47,8 @@ public final class Tokens {
         OPEN_WATCHER
     }
 
-    /**
-     * The content of a token with a valid signature.
-     *
-     * @param passwordHash null if the token had ended before its first verification
-     */
-    private record Claims(
-            String user,
-            long policyNumber,
-            ByteString key,
-            long versionBase,
-            @Nullable String passwordHash) {}
+    /** The content of a token with a valid signature. */
+    private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}
 
     private final Cache<String, Claims> verified =
             CacheBuilder.newBuilder().maximumSize(MAX_VERIFIED).build();
@@ -108,7 +99,8 @@ public final class Tokens {
             return null;
         }
         return claims.policyNumber() >= user.getPasswordVersion()
-                        || (use == Use.RENEWAL && hashOf(user).equals(claims.passwordHash()))
+                        && (use == Use.RENEWAL
+                                || claims.policyNumber() >= user.getRepetitionVersion())
                 ? user
                 : null;
     }
@@ -134,21 +126,12 @@ public final class Tokens {
             return null;
         }
         String user = URLDecoder.decode(parts.group(2), StandardCharsets.UTF_8);
-        long number = Long.parseLong(parts.group(3));
-        User owner = policy.find(user);
-        String passwordHash =
-                owner != null && number >= owner.getPasswordVersion() ? hashOf(owner) : null;
-        Claims claims = new Claims(user, number, key, versionBase, passwordHash);
+        Claims claims = new Claims(user, Long.parseLong(parts.group(3)), key, versionBase);
         // A token with a number from the future would outlive both its key and its password.
         if (claims.policyNumber() <= policy.version().getNumber()) {
             verified.put(id, claims);
         }
         return claims;
-    }
-
-    /** Returns a copy, because the bytes share the memory of a policy. */
-    private static String hashOf(User user) {
-        return user.getPassword().toStringUtf8();
     }
 
     private static byte @Nullable [] bytesOf(@Nullable String id) {

@@ -37,6 +37,7 @@ import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.User;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
@@ -386,12 +387,14 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                                 () -> rehash(name, password, context));
         return hashed.thenCompose(hash ->
                 change(
-                        PolicyChange.newBuilder().setChangePassword(user.setPassword(hash)),
+                        PolicyChange.newBuilder()
+                                .setChangePassword(user.setPassword(hash))
+                                .setDetectsRepetition(keySpace.allows(ClusterVersion.FORMAT_20)),
                         context));
     }
 
     /**
-     * Keeps the hash of an unchanged password. Every port recognizes by it that the user's lease
+     * Keeps the hash of an unchanged password. The replicas recognize by it that the user's lease
      * renewals may continue.
      */
     private CompletableFuture<ByteString> rehash(

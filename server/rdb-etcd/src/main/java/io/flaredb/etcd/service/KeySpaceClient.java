@@ -118,6 +118,11 @@ public final class KeySpaceClient {
         return node.inconsistencies().stream().anyMatch(Inconsistency::getRebuilding);
     }
 
+    /** Returns whether a gate of the cluster version is open. */
+    boolean allows(int gate) {
+        return node.clusterVersion().allows(gate);
+    }
+
     public EtcdRequestLimits limits() {
         return limits;
     }

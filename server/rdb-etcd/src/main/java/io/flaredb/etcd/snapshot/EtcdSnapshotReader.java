@@ -161,7 +161,7 @@ public final class EtcdSnapshotReader {
             }
         }
         for (User user : readNamed(BackendSchema.USERS, USER, User::getNameBytes)) {
-            policy.addUsers(user.toBuilder().clearPasswordVersion());
+            policy.addUsers(user.toBuilder().clearPasswordVersion().clearRepetitionVersion());
         }
         return policy.addAllRoles(readNamed(BackendSchema.ROLES, ROLE, Role::getNameBytes));
     }

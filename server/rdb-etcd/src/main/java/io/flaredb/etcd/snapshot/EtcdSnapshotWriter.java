@@ -53,7 +53,11 @@ public final class EtcdSnapshotWriter {
             database.bucket(BackendSchema.USERS)
                     .append(
                             user.getNameBytes(),
-                            user.toBuilder().clearPasswordVersion().build().toByteString());
+                            user.toBuilder()
+                                    .clearPasswordVersion()
+                                    .clearRepetitionVersion()
+                                    .build()
+                                    .toByteString());
         }
         for (Role role : policy.getRolesList()) {
             database.bucket(BackendSchema.ROLES).append(role.getNameBytes(), role.toByteString());

@@ -305,7 +305,12 @@ class EtcdImporterTest {
     void aSnapshotFileHasNeitherTheTokenKeyNorVersionsOfPasswords() throws Exception {
         var content = SnapshotPage.newBuilder();
         var user =
-                User.newBuilder().setName("root").addRoles("root").setPasswordVersion(77).build();
+                User.newBuilder()
+                        .setName("root")
+                        .addRoles("root")
+                        .setPasswordVersion(77)
+                        .setRepetitionVersion(78)
+                        .build();
         content.getPolicyBuilder().setTokenKey(ByteString.copyFromUtf8("secret")).addUsers(user);
 
         assertThat(Files.readString(fileOf(content), StandardCharsets.ISO_8859_1))

@@ -271,7 +271,8 @@ class EtcdAuthTest {
             change.setPassword("secret");
         }
         root.auth().userChangePassword(change.build());
-        TestCaller app = remote.withToken(remote.logIn("app", "secret"));
+        String token = remote.logIn("app", "secret");
+        TestCaller app = remote.withToken(token);
         long lease = app.leaseWithKey("app/a");
         var open = app.keepAlive(lease);
         open.renew();
@@ -280,6 +281,8 @@ class EtcdAuthTest {
 
         assertOnlyRenews(app, lease);
         open.renew();
+        TestCaller restarted = serve(forwardingStore, "space-" + (keySpaces - 1));
+        assertOnlyRenews(restarted.withToken(token), lease);
         remote.withToken(remote.logIn("app", "secret")).put("app/b");
 
         root.changePassword("app", "different");
