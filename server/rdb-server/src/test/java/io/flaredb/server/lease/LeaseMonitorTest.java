@@ -333,7 +333,7 @@ class LeaseMonitorTest {
         for (int i = 0; i < 10; i++) {
             attachUnchecked("b" + i + "x".repeat(4_000), 500, OTHER_LEASE);
         }
-        Bytes key = attachUnchecked("c", 1, LEASE).getFirst();
+        Bytes key = attachUnchecked("c".repeat(4_010), 1, LEASE).getFirst();
 
         assertThat(listKeys(LEASE, FIRST_KEY))
                 .isEqualTo(LeaseKeysResponse.newBuilder().addKeys(toProto(key)).build());

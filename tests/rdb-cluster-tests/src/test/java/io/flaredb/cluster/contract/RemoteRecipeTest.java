@@ -273,6 +273,14 @@ class RemoteRecipeTest extends RecipeContract {
         result(waiter).close();
     }
 
+    @Test
+    void aWaitWithoutAResponseWithinTheCallTimeoutReportsTheOutage() throws Exception {
+        Recipes recipes = patientClient().withTimeout(Duration.ofMillis(50)).recipes();
+
+        assertUnavailableDuringAnOutage(
+                () -> recipes.lock("outage/long-wait").tryAcquire(Duration.ofMillis(100)));
+    }
+
     /** The client's own timeout exceeds that of the test. */
     @Test
     void aTimedAttemptWithoutAResponseReturnsNoLock() throws Exception {

@@ -51,7 +51,8 @@ final class LockRequest implements LockManager.Contender {
     private static final long MIN_NANOS_TO_TRUST_VIEW = TimeUnit.SECONDS.toNanos(1);
 
     /**
-     * The time after its timeout in which a request may complete its attempt or leave the queue.
+     * The time after its timeout in which a request may complete its attempt, learn why that has
+     * failed, or leave the queue.
      */
     private static final long GRACE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
 
@@ -190,9 +191,9 @@ final class LockRequest implements LockManager.Contender {
     CompletableFuture<Optional<LockHold>> start() {
         long callNanos = callTimeout.toNanos();
         long limitNanos =
-                timeoutNanos <= 0
-                        ? callNanos
-                        : LongMath.saturatedAdd(timeoutNanos, Math.min(GRACE_NANOS, callNanos));
+                LongMath.saturatedAdd(
+                        timeoutNanos > 0 ? timeoutNanos : callNanos,
+                        Math.min(GRACE_NANOS, callNanos));
         manager.loop.execute(() -> {
             if (!manager.add(this)) {
                 onClientClosed();
@@ -215,11 +216,13 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void stopWaiting(long waitedNanos) {
-        // A slow response is a failure only if the caller could try another node.
-        boolean isCutOff = onOutage == OnOutage.FAIL && wait == Wait.ONLY_ATTEMPT;
+        // A slow first attempt fails like any other call, or sooner if another node could serve it.
+        boolean isUnanswered =
+                wait == Wait.ONLY_ATTEMPT
+                        && (waitedNanos > callTimeout.toNanos() || onOutage == OnOutage.FAIL);
         if (outage != null) {
             result.completeExceptionally(unavailable(outage));
-        } else if (timeoutNanos > 0 && !isCutOff) {
+        } else if (!isUnanswered) {
             result.complete(Optional.empty());
         } else {
             String reason =
