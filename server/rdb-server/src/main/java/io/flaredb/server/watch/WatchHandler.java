@@ -11,6 +11,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
+import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -178,11 +179,20 @@ public final class WatchHandler implements AutoCloseable {
         return proposal.handle((_, failure) -> {
             marking.remove(peer, proposal);
             if (failure != null) {
-                peer.checkIsLeader(); // the entry is idempotent, so the next leader can repeat it
-                throw RegionErrors.of(peer, failure);
+                throw rejectionOfMark(peer, failure);
             }
             return peer;
         });
+    }
+
+    /**
+     * The entry is idempotent, so the next leader can repeat it. Its outcome becomes unknown when
+     * the leader steps down, which the replica may not have published yet.
+     */
+    static RuntimeException rejectionOfMark(RegionPeer peer, Throwable failure) {
+        return !peer.isLeader() || Futures.unwrap(failure) instanceof RaftOutcomeUnknownException
+                ? RegionErrors.notLeader(peer, peer.state().leader())
+                : RegionErrors.of(peer, failure);
     }
 
     private static Subscription parse(WatchRegionRequest request, CallerIdentity caller) {

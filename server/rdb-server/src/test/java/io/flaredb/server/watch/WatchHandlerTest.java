@@ -23,6 +23,7 @@ import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
+import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -31,6 +32,7 @@ import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
@@ -581,6 +583,16 @@ class WatchHandlerTest {
 
         assertThat(watch.next().getRegionError().getServerIsBusy().getMessage())
                 .endsWith("is being merged [range_change]");
+    }
+
+    @Test
+    void markWithAnUnknownOutcomeRedirectsTheWatchBeforeTheStepDownIsPublished() {
+        start(LIMITS);
+        var unknown = new RaftOutcomeUnknownException("the leader has stepped down");
+
+        assertThat(WatchHandler.rejectionOfMark(region(node), unknown))
+                .isInstanceOfSatisfying(
+                        RegionException.class, e -> assertThat(e.error().hasNotLeader()).isTrue());
     }
 
     @Test
