@@ -92,10 +92,13 @@ class EtcdBackupTest {
                                     LeaseGrantRequest.newBuilder().setID(id).setTTL(ttl).build());
         }
 
-        ByteString tokenKey() {
+        AuthPolicy policy() {
             return new MvccReader(etcd.cluster().store().node().engine().extensions(), LAYOUT)
-                    .policy()
-                    .getTokenKey();
+                    .policy();
+        }
+
+        ByteString tokenKey() {
+            return policy().getTokenKey();
         }
 
         int storedChanges() {
@@ -221,6 +224,26 @@ class EtcdBackupTest {
                 .contains("$2a$10$")
                 .doesNotContain(source.tokenKey().toString(ISO_8859_1))
                 .doesNotContain(target.tokenKey().toString(ISO_8859_1));
+    }
+
+    @Test
+    void aBackupLeavesOutTheRepetitionOfAPassword() {
+        Node source = start();
+        TestCaller installer = new TestCaller(source.etcd.channel());
+        installer.addUser("app");
+        installer.changePassword("app", "same");
+        await().until(() -> { // the cluster version rises after the start
+            installer.changePassword("app", "same");
+            return source.policy().getUsers(0).getRepetitionVersion() > 0;
+        });
+        source.db.backups().create(root.resolve("backup"));
+        Node target = start();
+
+        target.db.backups().restore(root.resolve("backup"));
+
+        assertThat(target.policy().getUsersList())
+                .containsExactly(
+                        source.policy().getUsers(0).toBuilder().clearRepetitionVersion().build());
     }
 
     /** Returns the uncompressed files of a backup, with one character per byte. */

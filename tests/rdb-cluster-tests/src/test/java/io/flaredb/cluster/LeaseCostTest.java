@@ -121,6 +121,18 @@ class LeaseCostTest {
     }
 
     @Test
+    void revocationOfOneLongKeySkipsTheRegionsThatLaterShareItsPrefix() {
+        String prefix = "k12/" + "x".repeat(100);
+        LeaseId lease = leaseWith(HOUR, prefix + "a");
+        IntStream.range(10, 22).forEach(i -> db.cluster().splitRegion(utf8(prefix + i)));
+
+        db.leases().revoke(lease);
+
+        assertThat(keyCount()).isZero();
+        assertThat(deletions()).isBetween(1L, 9L);
+    }
+
+    @Test
     void inspectionCallsOnlyTheRegionsOfItsKeys() {
         LeaseId lease = leaseWith(HOUR, "k25/a", "k12/a");
 

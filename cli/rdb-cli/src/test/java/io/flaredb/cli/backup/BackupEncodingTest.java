@@ -180,6 +180,9 @@ class BackupEncodingTest {
         lines.add("# Messages");
         messages.forEach((name, message) ->
                 message.getFields().stream()
+                        // EtcdBackupTest checks that a backup leaves it out.
+                        .filter(field ->
+                                !field.getFullName().equals("etcdserverpb.User.repetition_version"))
                         .sorted(Comparator.comparingInt(FieldDescriptor::getNumber))
                         .forEach(field -> lines.add(name + " " + describe(field))));
     }

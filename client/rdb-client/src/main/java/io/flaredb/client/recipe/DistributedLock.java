@@ -36,7 +36,7 @@ public interface DistributedLock {
     /**
      * Like {@link #acquire}, but waits for other holders for at most the timeout. Requests in
      * flight get another 300 ms, or the client's timeout if that is shorter. With a timeout that is
-     * zero or negative, the call makes one attempt, within the client's timeout.
+     * zero or negative, the call makes one attempt, and the client's timeout takes its place.
      *
      * <p>If the cluster responds later than that, the client leaves the queue or releases the lock
      * in the background.

@@ -84,10 +84,19 @@ public record LeaseRanges(Bytes encoded) {
     }
 
     /**
-     * Shortens the bounds of a range as far as it stays inside its region. Long bounds would soon
-     * be joined with the ranges of other regions, and then cover all regions between them.
+     * Shortens the bounds of added ranges if the lease would soon join them with those of other
+     * regions, and then cover all regions between them. A short list stays exact, because later
+     * splits spread a prefix over several regions.
      */
-    public static KeyRange abbreviated(KeyRange range, KeyRange region) {
+    public static List<KeyRange> abbreviated(
+            List<KeyRange> listed, List<KeyRange> added, KeyRange region) {
+        return sizeOf(listed) + sizeOf(added) <= MAX_BYTES / 4
+                ? added
+                : added.stream().map(range -> abbreviated(range, region)).toList();
+    }
+
+    /** Shortens the bounds of a range as far as it stays inside its region. */
+    private static KeyRange abbreviated(KeyRange range, KeyRange region) {
         for (int size = MIN_ABBREVIATED_BOUND_BYTES; size < MAX_BOUND_BYTES; size *= 2) {
             KeyRange wider = KeyRangeSet.widen(range, size);
             if (region.intersect(wider).equals(wider)) {

@@ -18,10 +18,12 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.User;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -56,33 +58,47 @@ public record BackupRecords(KeySpaceLayout layout) {
 
     /**
      * Replaces the key that signs tokens with its hash. The format requires a key, and a constant
-     * would be a known key in a release that restores it unchanged.
+     * would be a known key in a release that restores it unchanged. The repetitions of passwords
+     * are left out, because a restore ends all tokens.
      */
     public Bytes backedUpValue(RawEntry entry) {
-        return replaceTokenKey(
+        return editPolicy(
                 entry,
-                key ->
-                        ByteString.copyFrom(
-                                Hashing.sha256().hashBytes(key.toByteArray()).asBytes()));
+                policy -> {
+                    policy.getUsersBuilderList().forEach(User.Builder::clearRepetitionVersion);
+                    replaceTokenKey(
+                            policy,
+                            key ->
+                                    ByteString.copyFrom(
+                                            Hashing.sha256()
+                                                    .hashBytes(key.toByteArray())
+                                                    .asBytes()));
+                });
     }
 
     /** Replaces the key that signs tokens with one that no reader of the backup knows. */
     public Bytes withNewTokenKey(RawEntry entry) {
         try {
-            return replaceTokenKey(entry, _ -> Passwords.newKey());
+            return editPolicy(entry, policy -> replaceTokenKey(policy, _ -> Passwords.newKey()));
         } catch (DataCorruptionException _) {
             return entry.value(); // restoredValue rejects it
         }
     }
 
-    private Bytes replaceTokenKey(RawEntry entry, UnaryOperator<ByteString> replacement) {
+    private Bytes editPolicy(RawEntry entry, Consumer<AuthPolicy.Builder> edit) {
         if (!entry.key().equals(layout.policy())) {
             return entry.value();
         }
-        AuthPolicy policy = parse(AuthPolicy.parser(), entry.value());
-        return policy.getTokenKey().isEmpty()
-                ? entry.value()
-                : encode(policy.toBuilder().setTokenKey(replacement.apply(policy.getTokenKey())));
+        AuthPolicy.Builder policy = parse(AuthPolicy.parser(), entry.value()).toBuilder();
+        edit.accept(policy);
+        return encode(policy);
+    }
+
+    private static void replaceTokenKey(
+            AuthPolicy.Builder policy, UnaryOperator<ByteString> replacement) {
+        if (!policy.getTokenKey().isEmpty()) {
+            policy.setTokenKey(replacement.apply(policy.getTokenKey()));
+        }
     }
 
     /**

@@ -2,7 +2,6 @@ package io.flaredb.server.lease;
 
 import com.google.common.collect.HashMultimap;
 import com.google.common.collect.Iterables;
-import com.google.common.collect.Lists;
 import com.google.common.collect.SetMultimap;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -113,16 +112,14 @@ public final class AttachmentChecker {
                         ended.add(leaseId);
                         return;
                     }
+                    List<KeyRange> listed = LeaseRangeMessages.rangesOf(status);
                     List<KeyRange> ranges =
                             LeaseRanges.missing(
-                                    LeaseRangeMessages.rangesOf(status),
+                                    listed,
                                     Objects.requireNonNull(keysByLease.get(leaseId)),
                                     region);
                     if (!ranges.isEmpty()) {
-                        missing.put(
-                                leaseId,
-                                Lists.transform(
-                                        ranges, range -> LeaseRanges.abbreviated(range, region)));
+                        missing.put(leaseId, LeaseRanges.abbreviated(listed, ranges, region));
                     }
                 };
         return lookup.readRanges(leaseIds, isScreened, onStatus)
