@@ -335,6 +335,11 @@
         </exclusions>
       </dependency>
       <dependency>
+        <groupId>tools.jackson.core</groupId>
+        <artifactId>jackson-core</artifactId>
+        <version>3.3.1</version>
+      </dependency>
+      <dependency>
         <groupId>tools.jackson.dataformat</groupId>
         <artifactId>jackson-dataformat-toml</artifactId>
         <version>3.3.1</version>

@@ -2,25 +2,19 @@ package io.flaredb.cli.export;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.common.base.Utf8;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonPrimitive;
-import com.google.gson.Strictness;
-import com.google.gson.stream.JsonReader;
-import com.google.gson.stream.JsonToken;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.cli.output.Encoding;
-import java.io.ByteArrayInputStream;
-import java.io.IOException;
-import java.io.InputStreamReader;
-import java.nio.charset.CharacterCodingException;
+import java.math.BigDecimal;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,9 +24,11 @@ import org.jspecify.annotations.Nullable;
  * @param ttl the remaining time to live of a CAS key
  */
 record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) {
+    static final String TTL = "ttl_ms";
+
     private static final String BASE64 = "_base64";
     private static final List<String> FIELDS =
-            List.of("space", "key", "key_base64", "value", "value_base64", "ttl_ms");
+            List.of("space", "key", "key_base64", "value", "value_base64", TTL);
 
     /**
      * Format 1 does not state its number. A later one must start with a line of only this field.
@@ -40,6 +36,9 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
     private static final String FORMAT = "format";
 
     private static final int MAX_QUOTED_CHARS = 40;
+
+    /** 60.000 means sixty or sixty thousand, depending on the writer's language. */
+    private static final Pattern GROUPED = Pattern.compile("\\d{1,3}\\.\\d{3}");
 
     String toJson() {
         JsonObject json = new JsonObject();
@@ -49,7 +48,7 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
         // A key stays visible for a moment after its deadline, but 0 is not a valid TTL.
         ttl.ifPresent(left ->
                 json.addProperty(
-                        "ttl_ms",
+                        TTL,
                         Math.clamp(
                                 left.toMillis(),
                                 ExpiryLimits.MIN_KEY_TTL_MS,
@@ -71,19 +70,34 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
         return Character.isISOControl(c) && c != '\n' && c != '\r' && c != '\t';
     }
 
+    /** Throws {@link IllegalArgumentException} unless an entry may have this field. */
+    static void checkFieldName(String name) {
+        if (name.equals(FORMAT)) {
+            throw new IllegalArgumentException(
+                    "the export states a format, so it is from a newer release of FlareDB; use that release or a later one");
+        }
+        if (!FIELDS.contains(name)) {
+            throw new IllegalArgumentException(
+                    "unknown field "
+                            + quoted(name)
+                            + "; the fields are "
+                            + String.join(", ", FIELDS)
+                            + "; if a newer release of FlareDB wrote the line, use that release");
+        }
+    }
+
     /**
-     * Parses and validates a line.
+     * Validates the fields of an object.
      *
-     * @throws IllegalArgumentException if the line is invalid
+     * @throws IllegalArgumentException if they are invalid
      */
-    static ExportEntry parse(byte[] line) {
-        Map<String, String> fields = readFields(line);
-        String space = fields.get("space");
-        boolean cas = "cas".equals(space);
-        if (!cas && !"raw".equals(space)) {
+    static ExportEntry of(Map<String, String> fields) {
+        String space = fields.getOrDefault("space", "").strip();
+        boolean cas = space.equalsIgnoreCase("cas");
+        if (!cas && !space.equalsIgnoreCase("raw")) {
             throw new IllegalArgumentException(
                     "space is "
-                            + (space == null ? "missing" : quoted(space))
+                            + (space.isEmpty() ? "missing" : quoted(space))
                             + "; it must be raw or cas");
         }
         Bytes key = bytes(fields, "key");
@@ -91,7 +105,10 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
         reject(SizeLimits.keyProblem(key.size()));
         reject(SizeLimits.valueProblem(value.size()));
         Optional<Duration> ttl =
-                Optional.ofNullable(fields.get("ttl_ms")).map(ExportEntry::parseTtl);
+                Optional.ofNullable(fields.get(TTL))
+                        .map(String::strip)
+                        .filter(text -> !text.isEmpty())
+                        .map(ExportEntry::parseTtl);
         if (ttl.isPresent() && !cas) {
             throw new IllegalArgumentException(
                     "a raw key cannot have ttl_ms; only CAS keys expire");
@@ -99,78 +116,37 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
         return new ExportEntry(cas, key, value, ttl);
     }
 
-    /** Builds no tree, whose size could be many times that of the line. */
-    private static Map<String, String> readFields(byte[] line) {
-        Map<String, String> fields = new HashMap<>();
-        try (JsonReader json =
-                new JsonReader(
-                        new InputStreamReader(
-                                new ByteArrayInputStream(line), UTF_8.newDecoder()))) {
-            json.setStrictness(Strictness.STRICT);
-            json.beginObject();
-            while (json.hasNext()) {
-                String name = json.nextName();
-                if (name.equals(FORMAT)) {
-                    throw new IllegalArgumentException(
-                            "the export states a format, so it is from a newer release of FlareDB; use that release or a later one");
-                }
-                if (!FIELDS.contains(name)) {
-                    throw new IllegalArgumentException(
-                            "unknown field "
-                                    + quoted(name)
-                                    + "; the fields are "
-                                    + String.join(", ", FIELDS)
-                                    + "; if a newer release of FlareDB wrote the line, use that release");
-                }
-                JsonToken type = name.equals("ttl_ms") ? JsonToken.NUMBER : JsonToken.STRING;
-                if (json.peek() != type) {
-                    throw new IllegalArgumentException(
-                            name + " must be a JSON " + type.name().toLowerCase(Locale.ROOT));
-                }
-                if (fields.put(name, json.nextString()) != null) {
-                    throw new IllegalArgumentException(name + " occurs twice");
-                }
-            }
-            json.endObject();
-            var _ = json.peek(); // fails if anything follows the object
-            return fields;
-        } catch (CharacterCodingException e) {
-            throw new IllegalArgumentException(
-                    "invalid UTF-8; use key_base64 or value_base64 for binary data", e);
-        } catch (IOException | IllegalStateException e) {
-            throw new IllegalArgumentException(
-                    "invalid JSON; each line must be one complete object", e);
-        }
-    }
-
+    /** A table with both columns can have an empty string in the unused one. */
     private static Bytes bytes(Map<String, String> fields, String field) {
-        String text = fields.get(field);
-        String base64 = fields.get(field + BASE64);
-        if (text != null && base64 == null) {
-            return Bytes.utf8(text);
-        }
-        if (text != null || base64 == null) {
+        String text = fields.getOrDefault(field, "");
+        String base64 = fields.getOrDefault(field + BASE64, "");
+        boolean isGiven = fields.containsKey(field) || fields.containsKey(field + BASE64);
+        if (!isGiven || (!text.isEmpty() && !base64.isEmpty())) {
             throw new IllegalArgumentException(
                     "exactly one of " + field + " and " + field + BASE64 + " is required");
         }
         try {
-            return Encoding.BASE64.decode(base64);
+            var _ = Utf8.encodedLength(text); // rejects half of a surrogate pair
+            return base64.isEmpty() ? Bytes.utf8(text) : Encoding.BASE64.decode(base64);
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException(field + BASE64 + " " + e.getMessage(), e);
+            throw new IllegalArgumentException(
+                    field + (base64.isEmpty() ? ": " : BASE64 + " ") + e.getMessage(), e);
         }
     }
 
     private static Duration parseTtl(String number) {
-        if (!number.matches("-?\\d{1,18}")) {
-            throw new IllegalArgumentException(
-                    "ttl_ms is "
-                            + quoted(number)
-                            + "; it must be an integer between 1 and "
-                            + ExpiryLimits.MAX_TTL_MS);
+        try {
+            if (number.length() <= MAX_QUOTED_CHARS && !GROUPED.matcher(number).matches()) {
+                long millis = new BigDecimal(number).longValueExact();
+                reject(ExpiryLimits.keyTtlProblem(millis));
+                return Duration.ofMillis(millis);
+            }
+        } catch (NumberFormatException | ArithmeticException _) {
+            // Rejected below.
         }
-        long millis = Long.parseLong(number);
-        reject(ExpiryLimits.keyTtlProblem(millis));
-        return Duration.ofMillis(millis);
+        throw new IllegalArgumentException(
+                "ttl_ms is %s; it must be an integer between 1 and %d, without separators"
+                        .formatted(quoted(number), ExpiryLimits.MAX_TTL_MS));
     }
 
     private static void reject(@Nullable String problem) {

@@ -19,10 +19,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.function.BooleanSupplier;
 
 /**
  * Writes entries in batches, several at a time. A batch waits for earlier batches that share a key
- * with it, so the later line wins. Not thread-safe.
+ * with it, so the later entry wins. Not thread-safe.
  */
 final class ImportPipeline {
     private static final int BATCH_BYTES = 1 << 20;
@@ -45,13 +46,18 @@ final class ImportPipeline {
     private record Sent(Batch batch, CompletableFuture<Void> done) {}
 
     private final FlareDb db;
+    private final BooleanSupplier countsLines;
     private final Deque<Sent> inFlight = new ArrayDeque<>();
     private Batch open = new Batch();
     private long importedEntries;
     private long importedLines;
 
-    ImportPipeline(FlareDb db) {
+    /**
+     * @param countsLines whether messages number the lines of the input instead of its entries
+     */
+    ImportPipeline(FlareDb db, BooleanSupplier countsLines) {
         this.db = db;
+        this.countsLines = countsLines;
     }
 
     /**
@@ -85,11 +91,22 @@ final class ImportPipeline {
         return importedEntries;
     }
 
-    /** Describes the lines that are known to be durable. */
+    /** Describes the part of the input that is known to be durable. */
     String progress() {
-        return importedLines == 0
-                ? "nothing was imported"
-                : "everything up to line " + importedLines + " was imported";
+        if (importedEntries == 0) {
+            return "nothing was imported";
+        }
+        String last =
+                countsLines.getAsBoolean() ? "line " + importedLines : "entry " + importedEntries;
+        return "everything up to " + last + " was imported";
+    }
+
+    private String describeInFlight() {
+        if (countsLines.getAsBoolean()) {
+            return "lines " + (importedLines + 1) + " to " + inFlight.getLast().batch().lastLine;
+        }
+        long entries = inFlight.stream().mapToLong(sent -> sent.batch().entries).sum();
+        return "entries " + (importedEntries + 1) + " to " + (importedEntries + entries);
     }
 
     private void send() {
@@ -138,11 +155,10 @@ final class ImportPipeline {
                 };
         return new CommandException(
                 exitCode,
-                "%s; %slines %d to %d may be partly imported; the import can be repeated"
+                "%s; %s%s may be partly imported; the import can be repeated"
                         .formatted(
                                 cause.getMessage(),
-                                importedLines == 0 ? "" : progress() + ", and ",
-                                importedLines + 1,
-                                inFlight.getLast().batch().lastLine));
+                                importedEntries == 0 ? "" : progress() + ", and ",
+                                describeInFlight()));
     }
 }

@@ -21,7 +21,6 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.RegionInfo;
 import java.io.ByteArrayOutputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -36,8 +35,6 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 
 @SuppressWarnings("NullAway.Init")
 class ExportImportTest {
@@ -105,8 +102,7 @@ class ExportImportTest {
             run = run("", "export", "--prefix=app/");
         }
 
-        List<ExportEntry> entries =
-                run.out().lines().map(line -> ExportEntry.parse(line.getBytes(UTF_8))).toList();
+        List<ExportEntry> entries = EntryReaderTest.read(run.out().getBytes(UTF_8));
         assertThat(entries)
                 .extracting(ExportEntry::key)
                 .isEqualTo(IntStream.range(0, 9).mapToObj(i -> utf8("app/" + i)).toList());
@@ -245,7 +241,7 @@ class ExportImportTest {
                 FlareDb.connect(
                         "127.0.0.1:1",
                         FlareDbOptions.defaults().withTimeout(Duration.ofMillis(50)))) {
-            ImportPipeline pipeline = new ImportPipeline(unreachable);
+            ImportPipeline pipeline = new ImportPipeline(unreachable, () -> true);
             pipeline.add(new ExportEntry(true, utf8("a"), Bytes.EMPTY, Optional.empty()), 7);
             assertThatThrownBy(pipeline::finish)
                     .isInstanceOf(CommandException.class)
@@ -253,31 +249,21 @@ class ExportImportTest {
         }
     }
 
-    @ParameterizedTest
-    @CsvSource(
-            delimiter = '|',
-            textBlock =
-                    """
-                    [] | invalid JSON
-                    {"space":"raw","key":"a","value":""} {} | invalid JSON
-                    {"key":"a","value":""} | space is missing
-                    {"space":"raw","key":"","value":""} | key is empty
-                    {"space":"raw","key":"a"} | one of value and value_base64
-                    {"space":"raw","key":"a","key_base64":"YQ=="} | one of key and key_base64
-                    {"space":"raw","key_base64":"!"} | key_base64 is not valid base64
-                    {"space":"raw","key":"\\ud800"} | invalid JSON
-                    {"space":"raw","key":"ÿ"} | invalid UTF-8
-                    {"key":"a","key":"b"} | key occurs twice
-                    {"value":{}} | value must be a JSON string
-                    {"ttl":1} | unknown field "ttl"
-                    {"space":"raw","key":"a","value":"","ttl_ms":1} | a raw key cannot have ttl_ms
-                    {"space":"cas","key":"a","value":"","ttl_ms":0} | TTL is 0 ms
-                    {"space":"cas","key":"a","value":"","ttl_ms":1.5} | must be an integer
-                    """)
-    void explainsWhyALineIsInvalid(String line, String message) {
-        assertThatThrownBy(() -> ExportEntry.parse(line.getBytes(StandardCharsets.ISO_8859_1)))
-                .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining(message);
+    @Test
+    void importsExactlyTheEntriesOfAnArrayBeforeABadOne() {
+        String array =
+                "[%s,%s,%s]"
+                        .formatted(
+                                line("raw", "a", "1"),
+                                line("cass", "b", "2"),
+                                line("raw", "c", "3"));
+
+        CliRun run = run(array.replace("\n", ""), "import");
+
+        assertThat(run.exitCode()).isEqualTo(1);
+        assertThat(run.err())
+                .contains("line 1, entry 2: space is", "everything up to entry 1 was imported");
+        assertThat(db.raw().scan(KeyRange.ALL)).map(KeyValue::key).containsExactly(utf8("a"));
     }
 
     @Test
@@ -290,7 +276,7 @@ class ExportImportTest {
     @Test
     void rejectsAnEndlessLine() {
         assertThat(run("", "import", "/dev/zero").err())
-                .contains("line 1: the line exceeds", "nothing was imported");
+                .contains("line 1: invalid JSON", "nothing was imported");
     }
 
     private static String line(String space, String key, String value) {
