@@ -37,6 +37,8 @@ cp -R bin deploy docs README.md CHANGELOG.md SECURITY.md LICENSE NOTICE licenses
     "$built/flaredb.jar" "$built/native" "$stage"
 # The documents link to the examples' sources.
 find examples \( -name target -o -name node_modules \) -prune -o -type f -exec cp --parents -t "$stage" {} +
+# The documents and the clients for other languages find the .proto files at the same path as in a checkout.
+cp -R --parents protocol/rdb-proto/src/main/protobuf "$stage"
 
 # Copy only the libraries that the manifest names: target/lib also keeps those of earlier builds.
 (cd "$work" && "$tools/jar" --extract --file "$built/flaredb.jar" META-INF/MANIFEST.MF)
@@ -64,7 +66,7 @@ modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
 find "$stage" -name '*.jar' -exec touch -d '1 minute ago' {} +
 (
     cd "$stage"
-    FLAREDB_LOG_LEVEL=off FLAREDB_JAVA_OPTS="-XX:AOTCacheOutput=flaredb.aot \
+    FLAREDB_LOG_LEVEL=off FLAREDB_CLI_JAVA_OPTS="-XX:AOTCacheOutput=flaredb.aot \
         -XX:+UnlockDiagnosticVMOptions -XX:-AOTAdapterCaching -XX:TieredStopAtLevel=4 -XX:+UseG1GC \
         -XX:InlineSmallCode=500 -XX:FreqInlineSize=60 -XX:MaxInlineLevel=4 \
         -Dio.grpc.netty.shaded.io.netty.leakDetection.level=disabled" \

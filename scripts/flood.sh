@@ -118,7 +118,7 @@ send_unary() {
 # Each phase starts a new JVM. With only the C1 compiler, it is warm once its clients have connected.
 send_batch() {
     rm -f "$work/result.json"
-    FLAREDB_JAVA_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseParallelGC -Xms1g" "$launcher" bench run \
+    FLAREDB_CLI_JAVA_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseParallelGC -Xms1g" "$launcher" bench run \
         --workload put --clients "$1" --in-flight $(($1 * $2)) --keys $((connections * depth + 255)) \
         --warm-up 5s --warm-up-limit 5s --seconds "$3" --json "$work/result.json" >>"$logs/load.log" 2>&1 &
     wait $!

@@ -11,7 +11,7 @@ RUN --mount=type=cache,target=/var/cache/maven,sharing=locked \
     mvn -B -q -Dmaven.repo.local=/var/cache/maven package -Pdist -Dmaven.test.skip -pl :rdb-cli -am
 RUN mkdir /dist \
     && tar --extract --file target/flaredb-*-linux-*.tar.gz --strip-components 1 --directory /dist \
-    && rm -r /dist/deploy /dist/docs /dist/examples
+    && rm -r /dist/deploy /dist/docs /dist/examples /dist/protocol
 
 FROM debian:bookworm-slim
 

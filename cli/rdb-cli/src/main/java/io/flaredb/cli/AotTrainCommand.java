@@ -2,6 +2,7 @@ package io.flaredb.cli;
 
 import com.google.common.io.MoreFiles;
 import com.google.common.io.RecursiveDeleteOption;
+import io.flaredb.cli.jvm.Machine;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Diagnostics;
@@ -72,6 +73,7 @@ final class AotTrainCommand implements Callable<Integer> {
     public Integer call() throws IOException {
         Path directory = Files.createTempDirectory("flaredb-train");
         try {
+            trainLauncher(directory.resolve("flaredb.toml"));
             train(directory.resolve("dev"));
             if (rounds > 0) {
                 trainCluster(directory);
@@ -80,6 +82,13 @@ final class AotTrainCommand implements Callable<Integer> {
             MoreFiles.deleteRecursively(directory, RecursiveDeleteOption.ALLOW_INSECURE);
         }
         return ExitCode.OK.number();
+    }
+
+    private void trainLauncher(Path config) throws IOException {
+        Files.writeString(config, "memory = '1GiB'");
+        var _ =
+                ServerLauncher.script(
+                        CliEnvironment.of(spec), Machine.current(), "node", "--config=" + config);
     }
 
     private void train(Path directory) {

@@ -76,7 +76,7 @@ record ErrorReporter(PrintStream err, boolean json) {
                     report(
                             ExitCode.FAILED,
                             "out of memory; request fewer entries or increase the heap, for example"
-                                    + " with FLAREDB_JAVA_OPTS=-Xmx4g");
+                                    + " with FLAREDB_CLI_JAVA_OPTS=-Xmx4g");
             // Unexpected, so the message includes the exception's class.
             default -> report(ExitCode.FAILED, "internal error: " + failure);
         };

@@ -80,13 +80,17 @@ public final class Main {
                         || last.matchedOptions().stream().anyMatch(ArgSpec::required));
     }
 
+    static CommandLine withParsingRules(CommandLine command) {
+        return Converters.install(command)
+                .setExpandAtFiles(false) // a key may start with @
+                .setPosixClusteredShortOptionsAllowed(false);
+    }
+
     private static CommandLine configure(
             CommandLine command, CliEnvironment environment, ErrorReporter errors) {
-        return Converters.install(command)
+        return withParsingRules(command)
                 .setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(environment.err(), true, StandardCharsets.UTF_8))
-                .setExpandAtFiles(false) // a key may start with @
-                .setPosixClusteredShortOptionsAllowed(false)
                 .setParameterExceptionHandler((failure, given) -> errors.usage(failure))
                 .setExecutionExceptionHandler((failure, line, parsed) ->
                         failure instanceof UsageException

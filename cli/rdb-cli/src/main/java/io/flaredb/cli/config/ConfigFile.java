@@ -11,9 +11,11 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import tools.jackson.core.JacksonException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.dataformat.toml.TomlMapper;
@@ -27,19 +29,35 @@ import tools.jackson.dataformat.toml.TomlMapper;
 record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
     static final int MAX_BYTES = 1 << 20;
 
+    /** Has the content of a pipe in base64. Linux limits a variable to 128 KiB. */
+    private static final String PIPED = "FLAREDB_PIPED_CONFIG";
+
+    private static final int MAX_PIPED_BYTES = 64 << 10;
+    private static final Pattern TABLE_HEADER = Pattern.compile("(?m)^\\h*\\[");
+
+    /** Moves the content of a pipe into variables, which {@link #read} accepts in its place. */
+    static Map<String, String> toVariables(Path pipe) {
+        return Map.of(PIPED, Base64.getEncoder().encodeToString(readBytes(pipe, MAX_PIPED_BYTES)));
+    }
+
     /**
      * Returns the file's settings. An empty array or table sets nothing.
      *
      * @throws CommandException if the file is unreadable or is not TOML, a key is unknown, or a
      *     value has the wrong shape
      */
-    List<Setting> read() {
+    List<Setting> read(Map<String, String> variables) {
         List<Setting> settings = new ArrayList<>();
-        for (Map.Entry<String, JsonNode> entry : parse().properties()) {
+        String text = decode(content(variables));
+        JsonNode root = parse(text);
+        for (Map.Entry<String, JsonNode> entry : root.properties()) {
             ConfigKey key = keys.get(entry.getKey());
             JsonNode value = entry.getValue();
             if (key == null || (value.isObject() && !key.isMap())) {
                 throw unknownKey(entry.getKey(), value);
+            }
+            if (TABLE_HEADER.matcher(text).find()) {
+                rejectMisplacedKeys(root, key);
             }
             if (key.isList() && value.isContainer() && value.isEmpty()) {
                 continue;
@@ -49,27 +67,62 @@ record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
         return settings;
     }
 
-    private JsonNode parse() {
+    private byte[] content(Map<String, String> variables) {
+        String piped = variables.get(PIPED);
+        byte[] bytes =
+                piped == null ? readBytes(path, MAX_BYTES) : Base64.getDecoder().decode(piped);
+        if (piped != null && bytes.length > MAX_PIPED_BYTES) {
+            throw invalid("the content of a pipe is larger than the maximum of 64 KiB");
+        }
+        if (bytes.length > MAX_BYTES) {
+            throw invalid("the file is larger than the maximum of 1 MiB");
+        }
+        return bytes;
+    }
+
+    /** Reads at most one byte more than the limit. */
+    private static byte[] readBytes(Path path, int limit) {
         try (InputStream in = Files.newInputStream(path)) {
-            byte[] bytes = in.readNBytes(MAX_BYTES + 1);
-            if (bytes.length > MAX_BYTES) {
-                throw invalid("the file is larger than the maximum of 1 MiB");
-            }
-            String text =
-                    StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-            return new TomlMapper().readTree(text.replaceFirst("^\\uFEFF", ""));
+            return in.readNBytes(limit + 1);
+        } catch (IOException e) {
+            throw new CommandException(
+                    ExitCode.USAGE,
+                    "cannot read the configuration file " + path + ": " + Diagnostics.reason(e));
+        }
+    }
+
+    private String decode(byte[] bytes) {
+        try {
+            return StandardCharsets.UTF_8
+                    .newDecoder()
+                    .decode(ByteBuffer.wrap(bytes))
+                    .toString()
+                    .replaceFirst("^\\uFEFF", "");
+        } catch (CharacterCodingException e) {
+            throw invalid("the file is not valid UTF-8");
+        }
+    }
+
+    private JsonNode parse(String text) {
+        try {
+            return new TomlMapper().readTree(text);
         } catch (JacksonException e) {
             String line =
                     e.getLocation() == null ? "" : " near line " + e.getLocation().getLineNr();
             throw invalid(
                     "invalid TOML%s: %s; write each setting once, as key = \"value\""
                             .formatted(line, e.getOriginalMessage()));
-        } catch (CharacterCodingException e) {
-            throw invalid("the file is not valid UTF-8");
-        } catch (IOException e) {
-            throw new CommandException(
-                    ExitCode.USAGE,
-                    "cannot read the configuration file " + path + ": " + Diagnostics.reason(e));
+        }
+    }
+
+    /** A table extends to the next header, so it swallows the settings that follow it. */
+    private void rejectMisplacedKeys(JsonNode root, ConfigKey table) {
+        for (String name : root.path(table.name()).propertyNames()) {
+            if (keys.containsKey(name) && !root.has(name)) {
+                throw invalid(
+                        "'%1$s' is inside the table [%2$s]; move it above the table, or write %2$s = { %1$s = ... } if it belongs there"
+                                .formatted(name, table.name()));
+            }
         }
     }
 
@@ -85,11 +138,6 @@ record ConfigFile(Path path, String command, Map<String, ConfigKey> keys) {
             value.forEach(element -> elements.add(element(key, "", element)));
         }
         for (Map.Entry<String, JsonNode> pair : value.properties()) {
-            if (keys.containsKey(pair.getKey())) { // in TOML, a table extends to the next header
-                throw invalid(
-                        "'%s' is inside the table [%s]; move it above the table"
-                                .formatted(pair.getKey(), key.name()));
-            }
             elements.add(element(key, pair.getKey() + '=', pair.getValue()));
         }
         return String.join(",", elements);

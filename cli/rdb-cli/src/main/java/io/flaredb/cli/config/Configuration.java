@@ -4,6 +4,7 @@ import io.flaredb.cli.config.Setting.Layer;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.UsageException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -55,13 +56,9 @@ public final class Configuration {
      */
     public static Configuration load(CommandSpec command, Map<String, String> variables) {
         Configuration configuration = new Configuration(command);
-        Path file = command.findOption(OPTION).getValue();
-        String fileVariable = variables.getOrDefault(VARIABLE, "");
-        if (file == null && !fileVariable.isEmpty()) {
-            file = Path.of(fileVariable);
-        }
+        Path file = file(command, variables);
         if (file != null) {
-            configuration.addFile(file);
+            configuration.addFile(file, variables);
         }
         configuration.addVariables(variables);
         configuration.addFlags(command);
@@ -70,10 +67,28 @@ public final class Configuration {
         return configuration;
     }
 
+    /**
+     * Reads the file if it is a pipe, which only one process can do. Returns the variables from
+     * which {@link #load} then takes its content, in this process and in the server.
+     *
+     * @throws CommandException if the file cannot be read
+     */
+    public static Map<String, String> drainPipe(
+            CommandSpec command, Map<String, String> variables) {
+        Path file = file(command, variables);
+        return file == null || Files.isRegularFile(file) ? Map.of() : ConfigFile.toVariables(file);
+    }
+
+    private static @Nullable Path file(CommandSpec command, Map<String, String> variables) {
+        Path file = command.findOption(OPTION).getValue();
+        String variable = variables.getOrDefault(VARIABLE, "");
+        return file == null && !variable.isEmpty() ? Path.of(variable) : file;
+    }
+
     /** Also validates the values that are overridden, so that the file is valid on its own. */
-    private void addFile(Path path) {
+    private void addFile(Path path, Map<String, String> variables) {
         ConfigFile file = new ConfigFile(path, command.name(), keys);
-        for (Setting setting : file.read()) {
+        for (Setting setting : file.read(variables)) {
             ConfigKey key = setting.key();
             Object original = key.option().getValue();
             try {

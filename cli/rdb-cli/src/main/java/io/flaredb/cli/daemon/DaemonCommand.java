@@ -75,7 +75,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
                             + " limit (ulimit -n) and the heap size.")
     private @Nullable Integer maxConnections;
 
-    /** {@code bin/flaredb} also reads this option, to size the JVM before it starts. */
     @Between(min = "512MiB", max = "1024GiB")
     @Option(
             names = "--memory",
@@ -128,7 +127,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         if (Runtime.getRuntime().maxMemory() > memoryBytes / 2) {
             LOG.warn(
                     "the maximum heap is more than half of --memory, which this server may therefore exceed;"
-                            + " remove the JVM's heap flags, and do not pass the setting through a pipe");
+                            + " remove the JVM's heap flags");
         }
     }
 
@@ -155,6 +154,11 @@ public abstract class DaemonCommand implements Callable<Integer> {
      */
     public final Configuration configure() {
         return Configuration.load(spec, CliEnvironment.of(spec).variables());
+    }
+
+    /** Returns the setting {@code memory}, or {@link Long#MAX_VALUE} if it is not given. */
+    public final long memoryBytes() {
+        return memoryBytes;
     }
 
     /**

@@ -126,12 +126,7 @@ public final class LockCommand extends ContenderCommand {
         ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
         Map<String, String> variables = builder.environment();
         variables.put("FLAREDB_FENCING_TOKEN", Long.toUnsignedString(held.token()));
-        String callerLocale = variables.remove("FLAREDB_CALLER_LC_ALL"); // set by bin/flaredb
-        if ("".equals(callerLocale)) {
-            variables.remove("LC_ALL");
-        } else if (callerLocale != null) {
-            variables.put("LC_ALL", callerLocale);
-        }
+        CliEnvironment.restoreCallersVariables(variables);
         return builder;
     }
 

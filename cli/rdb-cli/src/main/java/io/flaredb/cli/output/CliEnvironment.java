@@ -1,5 +1,6 @@
 package io.flaredb.cli.output;
 
+import com.google.common.base.Strings;
 import java.io.FileDescriptor;
 import java.io.FileInputStream;
 import java.io.FileOutputStream;
@@ -7,6 +8,7 @@ import java.io.InputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Model.CommandSpec;
 
@@ -30,6 +32,7 @@ public record CliEnvironment(
         Duration standardTimeout,
         boolean ownsProcess) {
     private static final Duration STANDARD_TIMEOUT = Duration.ofSeconds(5);
+    private static final String CALLER_PREFIX = "FLAREDB_CALLER_";
 
     /** Creates the environment of an invocation that shares its process. */
     public CliEnvironment(
@@ -49,6 +52,21 @@ public record CliEnvironment(
     /** Returns the environment of the invocation that the command belongs to. */
     public static CliEnvironment of(CommandSpec command) {
         return ((Provider) command.root().userObject()).environment();
+    }
+
+    /**
+     * Undoes the changes of {@code bin/flaredb}, which keeps the caller's value of each changed
+     * variable under a prefix. An empty value means that the variable was not set.
+     */
+    public static void restoreCallersVariables(Map<String, String> variables) {
+        for (String saved : List.copyOf(variables.keySet())) {
+            if (saved.startsWith(CALLER_PREFIX)) {
+                String value = variables.remove(saved);
+                variables.compute(
+                        saved.substring(CALLER_PREFIX.length()),
+                        (_, _) -> Strings.emptyToNull(value));
+            }
+        }
     }
 
     /** Returns the environment of this process. Stdout is buffered until it is flushed. */

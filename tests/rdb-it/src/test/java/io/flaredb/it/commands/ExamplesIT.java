@@ -181,7 +181,7 @@ class ExamplesIT {
                 Map.of(
                         "FLAREDB_ENDPOINTS",
                         endpoints,
-                        "FLAREDB_JAVA_OPTS",
+                        "FLAREDB_CLI_JAVA_OPTS",
                         "-Dtimeout-seconds=" + timeoutSeconds));
     }
 

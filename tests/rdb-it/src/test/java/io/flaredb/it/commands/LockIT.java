@@ -30,10 +30,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("full")
 @SuppressWarnings("NullAway.Init")
 class LockIT {
-    /** Prints its token, the PID of a child and the locale. Exits with 42 after SIGTERM. */
+    /**
+     * Prints its token, the PID of a child and two variables that the launcher changes. Exits with
+     * 42 after SIGTERM.
+     */
     private static final String SCRIPT =
             "trap 'echo terminated; exit 42' TERM; sleep 600 &"
-                    + " echo $FLAREDB_FENCING_TOKEN $! $LC_ALL; wait";
+                    + " echo $FLAREDB_FENCING_TOKEN $! $LC_ALL$JAVA_TOOL_OPTIONS; wait";
 
     private static SingleNodeCluster cluster;
     private static FlareDb db;
@@ -61,7 +64,7 @@ class LockIT {
 
             ProcessResult finished = holder.terminate();
             assertThat(finished.exitCode()).isEqualTo(42);
-            assertThat(finished.stdout()).contains(" POSIX\n", "terminated");
+            assertThat(finished.stdout()).contains(" POSIX-Xmx1g\n", "terminated");
             assertThat(countKeys("term")).isZero();
             awaitExitOfChild(holder);
         }
@@ -163,7 +166,13 @@ class LockIT {
     private static FlareProcess lock(String name, String ttl) {
         return FlareProcess.start(
                 Installation.flaredb("lock", name, "--ttl", ttl, "--", "sh", "-c", SCRIPT),
-                Map.of("FLAREDB_ENDPOINTS", cluster.pdAddress(), "LC_ALL", "POSIX"));
+                Map.of(
+                        "FLAREDB_ENDPOINTS",
+                        cluster.pdAddress(),
+                        "LC_ALL",
+                        "POSIX",
+                        "JAVA_TOOL_OPTIONS",
+                        "-Xmx1g"));
     }
 
     private static FlareProcess hold(String name, String ttl) {

@@ -86,6 +86,20 @@ class ArchiveIT {
     }
 
     @Test
+    void hasTheProtoFilesThatItsClientsAndDocumentsName() throws IOException {
+        Path sources = Path.of("protocol/rdb-proto/src/main/protobuf");
+
+        assertThat(unpacked.resolve("examples/nodejs/flaredb.js"))
+                .content()
+                .contains("../../" + sources);
+        assertThat(files(unpacked.resolve(sources)).stream().map(Path::getFileName))
+                .containsExactlyInAnyOrderElementsOf(
+                        files(Installation.root().resolve(sources)).stream()
+                                .map(Path::getFileName)
+                                .toList());
+    }
+
+    @Test
     void loadsClassesFromItsCacheAfterUnpacking() throws IOException {
         Path log = directory.resolve("classes.log");
 
@@ -160,7 +174,12 @@ class ArchiveIT {
 
     private static List<String> flaredb(String javaOption, List<String> arguments) {
         List<String> command =
-                new ArrayList<>(List.of("env", "-i", "FLAREDB_JAVA_OPTS=" + javaOption));
+                new ArrayList<>(
+                        List.of(
+                                "env",
+                                "-i",
+                                "FLAREDB_JAVA_OPTS=" + javaOption,
+                                "FLAREDB_CLI_JAVA_OPTS=" + javaOption));
         command.add(directory.resolve("link").toString());
         command.addAll(arguments);
         return command;

@@ -94,7 +94,12 @@ class AotCacheIT {
      * options.
      */
     private static FlareProcess start(String javaOption, String... arguments) {
-        List<String> command = new ArrayList<>(List.of("env", "FLAREDB_JAVA_OPTS=" + javaOption));
+        List<String> command =
+                new ArrayList<>(
+                        List.of(
+                                "env",
+                                "FLAREDB_JAVA_OPTS=" + javaOption,
+                                "FLAREDB_CLI_JAVA_OPTS=" + javaOption));
         command.addAll(Installation.flaredb(arguments));
         return FlareProcess.start(command, Map.of());
     }

@@ -77,11 +77,10 @@ public final class FlareProcess implements AutoCloseable {
         // An edit during a test run must not start a second build.
         builder.environment().put("FLAREDB_REBUILD", "no");
         builder.environment().putAll(environment);
-        builder.environment()
-                .merge(
-                        NodeSpec.JAVA_OPTS,
-                        JAVA_OPTIONS,
-                        (fromTest, common) -> common + " " + fromTest);
+        for (String variable : List.of(NodeSpec.JAVA_OPTS, "FLAREDB_CLI_JAVA_OPTS")) {
+            builder.environment()
+                    .merge(variable, JAVA_OPTIONS, (fromTest, common) -> common + " " + fromTest);
+        }
         try {
             Process process = builder.start();
             RUNNING.add(process);
