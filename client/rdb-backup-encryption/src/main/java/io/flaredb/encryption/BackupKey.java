@@ -1,6 +1,7 @@
 package io.flaredb.encryption;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.crypto.tink.StreamingAead;
 import com.google.crypto.tink.subtle.AesGcmHkdfStreaming;
@@ -55,10 +56,10 @@ public final class BackupKey {
             throw new InvalidRequestException(
                     "cannot read the key file %s: %s".formatted(file, reason(e)), e);
         }
-        String digits = new String(content, US_ASCII).strip();
+        String digits = new String(content, UTF_8).replace("\uFEFF", "").strip();
         if (content.length > MAX_FILE_BYTES || !digits.matches("\\p{XDigit}{64}")) {
             throw new InvalidRequestException( // the content may be a secret
-                    "the key file %s must hold exactly 64 hexadecimal digits; create a key with 'openssl rand -hex 32'"
+                    "the key file %s must hold exactly 64 hexadecimal digits in UTF-8; create a key with 'openssl rand -hex 32'"
                             .formatted(file));
         }
         return new BackupKey(file, HexFormat.of().parseHex(digits));

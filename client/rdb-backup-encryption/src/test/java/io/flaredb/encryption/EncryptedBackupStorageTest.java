@@ -122,6 +122,15 @@ class EncryptedBackupStorageTest {
     }
 
     @Test
+    void readsAKeyThatAnEditorHasSavedWithAByteOrderMark() throws IOException {
+        BackupKey marked =
+                BackupKey.read(Files.writeString(root.resolve("marked"), "\uFEFF" + KEY));
+
+        assertThat(marked.id())
+                .isEqualTo(BackupKey.read(Files.writeString(root.resolve("key"), KEY)).id());
+    }
+
+    @Test
     void needsAKey() {
         assertThatThrownBy(
                         () -> EncryptedBackupStorage.of(BackupStorage.directory(root), List.of()))

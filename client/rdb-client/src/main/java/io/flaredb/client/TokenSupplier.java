@@ -36,7 +36,8 @@ final class TokenSupplier implements Supplier<String> {
 
     private static String read(Path file) {
         try (InputStream in = Files.newInputStream(file)) {
-            return new String(in.readNBytes(2 * MAX_TOKEN_CHARS), StandardCharsets.UTF_8);
+            return new String(in.readNBytes(2 * MAX_TOKEN_CHARS), StandardCharsets.UTF_8)
+                    .replace("\uFEFF", "");
         } catch (NoSuchFileException e) {
             throw new InvalidRequestException("token file " + file + " does not exist", e);
         } catch (IOException e) {
@@ -61,7 +62,7 @@ final class TokenSupplier implements Supplier<String> {
                     source
                             + " is malformed; it must have at most "
                             + MAX_TOKEN_CHARS
-                            + " printable ASCII characters and no spaces");
+                            + " printable ASCII characters and no spaces, and a file must be UTF-8");
         }
         return token;
     }

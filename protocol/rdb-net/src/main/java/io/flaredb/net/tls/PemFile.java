@@ -75,7 +75,8 @@ public record PemFile(Path path, String text) {
         }
         if (certificates.isEmpty()) {
             throw new TlsFileException(
-                    path + " contains no certificate; expected a PEM block 'BEGIN CERTIFICATE'");
+                    path
+                            + " contains no certificate; expected a PEM block 'BEGIN CERTIFICATE' in UTF-8");
         }
         return List.copyOf(certificates);
     }
@@ -131,7 +132,8 @@ public record PemFile(Path path, String text) {
             return block;
         }
         throw new TlsFileException(
-                path + " contains no private key; expected a PEM block 'BEGIN PRIVATE KEY'");
+                path
+                        + " contains no private key; expected a PEM block 'BEGIN PRIVATE KEY' in UTF-8");
     }
 
     private List<Block> blocks() {

@@ -151,6 +151,14 @@ class TlsClientTest {
     }
 
     @Test
+    void readsATokenThatAnEditorHasSavedWithAByteOrderMark() throws IOException {
+        Path file = Files.writeString(directory.resolve("token"), "\uFEFFvalid\r\n");
+        validToken = "valid";
+
+        assertThat(connect(node.address(), tls().withTokenFile(file)).raw().get(KEY)).isEmpty();
+    }
+
+    @Test
     void keepsTheTokenWhileItsFileIsEmptyOrMissing() throws IOException {
         Path file = Files.writeString(directory.resolve("token"), "valid");
         validToken = "valid";
