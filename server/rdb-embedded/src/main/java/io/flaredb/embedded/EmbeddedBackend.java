@@ -12,6 +12,7 @@ import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
@@ -177,7 +178,7 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
+    public CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline) {
         return CompletableFuture.completedFuture(List.of());
     }
 

@@ -4,6 +4,7 @@ import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.admin.Advice;
 import io.flaredb.client.admin.ClusterHealth;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -19,13 +20,19 @@ import picocli.CommandLine.Command;
 public final class HealthCommand extends ClientCommand {
     private static final int MAX_LINES = 20;
 
-    record HealthJson(String health, List<String> problems, List<String> warnings) {}
+    record HealthJson(
+            String health, List<String> problems, List<String> warnings, List<Advice> advice) {}
 
     @Override
     protected ExitCode run(FlareDb db, Output output) {
         ClusterHealth health = db.cluster().health();
         if (output.isJson()) {
-            output.json(new HealthJson(summary(health), health.problems(), health.warnings()));
+            output.json(
+                    new HealthJson(
+                            summary(health),
+                            health.problems(),
+                            health.warnings(),
+                            health.advice()));
         } else {
             output.line(summary(health));
             printFindings(health, output);
@@ -47,6 +54,13 @@ public final class HealthCommand extends ClientCommand {
     static void printFindings(ClusterHealth health, Output output) {
         print("problem: ", health.problems(), output);
         print("warning: ", health.warnings(), output);
+        for (Advice advice : health.advice()) {
+            output.line("");
+            output.line("cause:   " + advice.situation());
+            output.line("at risk: " + advice.risk());
+            advice.steps().forEach(step -> output.line("next:    " + step));
+            output.line("guide:   " + advice.guide());
+        }
     }
 
     private static void print(String prefix, List<String> findings, Output output) {

@@ -39,6 +39,7 @@ public final class StatusCommand extends ClientCommand {
                             .add("health", HealthCommand.summary(health))
                             .add("problems", health.problems())
                             .add("warnings", health.warnings())
+                            .add("advice", health.advice())
                             .add("stores", stores.stream().map(StoreCommand::json).toList())
                             .add("regions", regions.stream().map(RegionCommand::json).toList()));
             return HealthCommand.exitCode(health);

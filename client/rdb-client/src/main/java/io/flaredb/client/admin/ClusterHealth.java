@@ -11,18 +11,21 @@ import java.util.List;
  * @param regions all regions in key order; empty if the placement driver is unavailable
  * @param problems the reasons why the cluster cannot serve some requests
  * @param warnings the conditions that need attention, such as one lost replica of three
+ * @param advice what to do about nodes that do not respond or reject writes
  */
 public record ClusterHealth(
         boolean pdAvailable,
         List<StoreInfo> stores,
         List<RegionInfo> regions,
         List<String> problems,
-        List<String> warnings) {
+        List<String> warnings,
+        List<Advice> advice) {
     public ClusterHealth {
         stores = List.copyOf(stores);
         regions = List.copyOf(regions);
         problems = List.copyOf(problems);
         warnings = List.copyOf(warnings);
+        advice = List.copyOf(advice);
     }
 
     /** Returns whether the placement driver has a leader and every region can serve writes. */

@@ -2,6 +2,7 @@ package io.flaredb.console.cluster;
 
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.ActivitySample;
+import io.flaredb.client.admin.Advice;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.ClusterEvent;
 import io.flaredb.client.admin.ClusterHealth;
@@ -43,7 +44,7 @@ public final class ClusterCache {
     private final Executor executor;
     private final Refresher<ClusterHealth> health =
             new Refresher<>(
-                    new ClusterHealth(false, List.of(), List.of(), List.of(), List.of()),
+                    new ClusterHealth(false, List.of(), List.of(), List.of(), List.of(), List.of()),
                     this::checkHealth);
     private final Refresher<List<ActivitySample>> activity =
             new Refresher<>(List.of(), this::extendActivity);
@@ -79,16 +80,19 @@ public final class ClusterCache {
 
     private ClusterHealth checkHealth(ClusterHealth previous) {
         List<String> problems;
+        List<Advice> advice = List.of();
         try {
             ClusterHealth current = cluster.get().health();
             if (current.pdAvailable()) {
                 return current;
             }
             problems = current.problems();
+            advice = current.advice();
         } catch (FlareDbException e) {
             problems = List.of(e.getMessage());
         }
-        return new ClusterHealth(false, previous.stores(), previous.regions(), problems, List.of());
+        return new ClusterHealth(
+                false, previous.stores(), previous.regions(), problems, List.of(), advice);
     }
 
     /** Keeps the earlier samples, because a new leader of the placement driver has none. */

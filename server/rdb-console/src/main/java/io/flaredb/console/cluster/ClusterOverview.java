@@ -1,6 +1,7 @@
 package io.flaredb.console.cluster;
 
 import io.flaredb.client.admin.ActivitySample;
+import io.flaredb.client.admin.Advice;
 import io.flaredb.client.admin.ClusterEvent;
 import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.PdMemberInfo;
@@ -28,6 +29,7 @@ public record ClusterOverview(
         boolean pdAvailable,
         List<String> findings,
         int findingCount,
+        List<Advice> advice,
         Map<RegionInfo.Health, Integer> regions,
         List<StoreInfo> stores,
         Map<String, Integer> leaders,
@@ -54,6 +56,7 @@ public record ClusterOverview(
                 health.pdAvailable(),
                 findings.stream().limit(MAX_FINDINGS).toList(),
                 findings.size(),
+                health.advice(),
                 regions,
                 health.stores(),
                 leaders,

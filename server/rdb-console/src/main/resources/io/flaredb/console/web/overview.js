@@ -67,11 +67,10 @@ function requestTrouble(activity) {
 }
 
 /** Returns the tone, the headline and the explanation of the cluster's health. */
-function verdict({ available, pdAvailable, findingCount, regions, stores, members, activity }) {
+function verdict({ available, pdAvailable, findingCount, advice, regions, stores, members, activity }) {
   if (!pdAvailable) {
-    const explanation =
-      "The placement driver does not respond: it is electing a leader, is overloaded, or has lost its majority. " +
-      "The figures of this node are current.";
+    const guess = "The placement driver does not respond: it is electing a leader, is overloaded, or has lost its majority.";
+    const explanation = `${advice.length ? "" : guess} The figures of this node are current.`;
     return ["bad", "The cluster is unavailable from this node", explanation];
   }
   const total = plural(
@@ -98,6 +97,28 @@ function verdict({ available, pdAvailable, findingCount, regions, stores, member
   return ["good", "The cluster is healthy", `${up} ${total} serving reads and writes.`];
 }
 
+/**
+ * Shows the commands in a sentence, which stand in single quotes, as code.
+ * @param {string} text
+ */
+const withCommands = (text) =>
+  capitalize(text)
+    .split(/'(flaredb [^']*)'/)
+    .map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
+
+/** @param {{ advice: { situation: string, risk: string, steps: string[], guide: string } }} props */
+const Advice = ({ advice }) => html`
+  <dl class="advice">
+    <dt>Cause</dt>
+    <dd><strong>${capitalize(advice.situation)}.</strong></dd>
+    <dt>At risk</dt>
+    <dd>${capitalize(advice.risk)}.</dd>
+    <dt>Next</dt>
+    <dd><ol>${advice.steps.map((step) => html`<li>${withCommands(step)}.</li>`)}</ol></dd>
+    <dt>Guide</dt>
+    <dd><code>${advice.guide}</code></dd>
+  </dl>`;
+
 function Health({ cluster, stale }) {
   const [tone, headline, explanation] = stale ? ["", "The health of the cluster is unknown"] : verdict(cluster);
   const omitted = cluster.findingCount - cluster.findings.length;
@@ -113,6 +134,7 @@ function Health({ cluster, stale }) {
     <section class="notice health ${tone}">
       <header><h2 aria-live="polite">${headline}</h2><small>Checked at ${timestamp(cluster.checked)}</small></header>
       <p>${explanation}</p>
+      ${!stale && cluster.advice.map((advice) => html`<${Advice} advice=${advice} />`)}
       ${cluster.findingCount > 0 && findings}
     </section>`;
 }
@@ -168,6 +190,7 @@ function Waiting({ starting, node }) {
     <section class="notice health warn">
       <header><h2 aria-live="polite">${headline}</h2></header>
       <p>${explanation} ${node && "This page shows what this node knows by itself."}</p>
+      ${starting && !isNew && html`<p>${withCommands(`for the next steps, run 'flaredb health --endpoints ${node.address}'.`)}</p>`}
     </section>`;
 }
 

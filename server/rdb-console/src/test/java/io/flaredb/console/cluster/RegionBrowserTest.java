@@ -92,7 +92,7 @@ class RegionBrowserTest {
                         Optional.empty(),
                         List.of(new ActivitySample.RangeRates(busy, rates)));
         return new ClusterReport(
-                new ClusterHealth(true, List.of(), regions, List.of(), List.of()),
+                new ClusterHealth(true, List.of(), regions, List.of(), List.of(), List.of()),
                 Instant.EPOCH,
                 List.of(),
                 List.of(),

@@ -2,6 +2,7 @@ package io.flaredb.it.console;
 
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -104,8 +105,26 @@ class ConsoleTroubleIT {
                 browser.awaitPolls(10);
                 browser.screenshot("healthy");
                 cluster.node(1).kill();
+                String first = cluster.node(1).spec().address();
+                browser.awaitText("but needs attention", "short of a replica");
+                assertSameAdvice(
+                        cluster,
+                        "node %s (store %d) is not responding"
+                                .formatted(first, cluster.node(1).storeId()),
+                        "one more failure can stop 4 of 4 regions and the placement driver",
+                        "start " + first,
+                        "flaredb store remove " + cluster.node(1).storeId(),
+                        "operate.md#replace-a-failed-store");
+                browser.screenshot("node-down");
                 cluster.node(2).kill();
                 browser.awaitText("The cluster is unavailable", "Nodes (last known)", "As of");
+                assertSameAdvice(
+                        cluster,
+                        first,
+                        cluster.node(2).spec().address(),
+                        "no acknowledged write is lost",
+                        "flaredb recover pd --endpoints " + survivor.spec().address(),
+                        "recover.md#rebuild-a-lost-pd");
                 browser.awaitTexts(PEER_STATES, "Unreachable", "Unreachable");
                 browser.awaitText("4 of 4 replicas without a leader");
                 browser.awaitPattern(NODE_REQUESTS, "Failed\\s*[1-9]");
@@ -128,6 +147,17 @@ class ConsoleTroubleIT {
             cluster.node(1).launch();
             browser.awaitText("2 of 3 nodes up");
         }
+    }
+
+    private void assertSameAdvice(NodeCluster cluster, String... fragments) {
+        for (String fragment : fragments) {
+            browser.awaitPattern(".health", "(?i)" + Pattern.quote(fragment));
+        }
+        await().atMost(FlareProcess.DEADLINE)
+                .untilAsserted(() ->
+                        assertThat(cluster.cli().run("health", "--timeout=10s").stdout())
+                                .contains(fragments)
+                                .doesNotContain("PD member"));
     }
 
     @Test

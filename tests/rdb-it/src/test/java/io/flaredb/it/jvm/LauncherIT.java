@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
-
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;

@@ -2,11 +2,13 @@ package io.flaredb.client.internal.administration;
 
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.Advice;
 import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RegionInfo.Health;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.time.Duration;
@@ -14,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -52,7 +55,7 @@ final class HealthCheck {
     CompletableFuture<ClusterHealth> run() {
         return backend.clusterId(deadline) // fails if no server responds at all
                 .thenCompose(id ->
-                        backend.unreachablePdMembers(probeDeadline())
+                        backend.probePdMembers(probeDeadline())
                                 .thenCombine(
                                         failureOf(backend.timestamps(1, probeDeadline())),
                                         (members, failure) ->
@@ -63,25 +66,38 @@ final class HealthCheck {
     }
 
     private static CompletableFuture<ClusterHealth> withoutPd(
-            List<String> unreachableMembers, String failure) {
+            List<MemberProbe> members, String failure) {
         List<String> problems = new ArrayList<>();
         problems.add(
                 "the placement driver has no working leader, so the state of the regions is"
                         + " unknown: "
                         + failure);
-        problems.addAll(unreachableMembers);
+        members.forEach(member -> findingOf(member, "node ").ifPresent(problems::add));
+        List<Advice> advice =
+                members.isEmpty() ? List.of() : List.of(HealthAdvisor.withoutPd(members));
         return CompletableFuture.completedFuture(
-                new ClusterHealth(false, List.of(), List.of(), problems, List.of()));
+                new ClusterHealth(false, List.of(), List.of(), problems, List.of(), advice));
+    }
+
+    private static Optional<String> findingOf(MemberProbe member, String title) {
+        String name = title + member.address();
+        return switch (member.result()) {
+            case SILENT -> Optional.of(name + " does not respond");
+            case WIPED -> Optional.of(name + " has lost the data of its PD member");
+            case UP ->
+                    Optional.of(member.impairment())
+                            .filter(reason -> !reason.isEmpty())
+                            .map(reason -> name + " avoids leadership: " + reason);
+        };
     }
 
     /** Lists the regions again after the probes, because the new list explains their failures. */
-    private CompletableFuture<ClusterHealth> checkRegions(List<String> unreachableMembers) {
+    private CompletableFuture<ClusterHealth> checkRegions(List<MemberProbe> members) {
         return backend.regions(deadline)
                 .thenCompose(this::probeAndListAgain)
                 .thenCompose(listed ->
                         backend.stores(deadline)
-                                .thenApply(
-                                        stores -> summarize(unreachableMembers, stores, listed)));
+                                .thenApply(stores -> summarize(members, stores, listed)));
     }
 
     /**
@@ -154,9 +170,9 @@ final class HealthCheck {
     }
 
     private ClusterHealth summarize(
-            List<String> unreachableMembers, List<StoreInfo> stores, List<RegionInfo> listed) {
+            List<MemberProbe> members, List<StoreInfo> stores, List<RegionInfo> listed) {
         List<String> problems = new ArrayList<>();
-        List<String> warnings = new ArrayList<>(unreachableMembers);
+        List<String> warnings = new ArrayList<>();
         if (listed.isEmpty()) {
             problems.add(
                     "the cluster has no regions yet: it is waiting for its initial stores; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'");
@@ -167,7 +183,8 @@ final class HealthCheck {
                     .orElse(List.of())
                     .forEach(finding -> warnings.add(nameOf(store) + ": " + finding));
         }
-        warnings.addAll(storeWarnings(stores));
+        List<StoreInfo> stopped = stoppedStores(members, stores);
+        warnings.addAll(serverWarnings(members, stores, stopped));
         for (StoreInfo store : stores) {
             String impairment = store.stats().map(StoreInfo.Stats::impairment).orElse("");
             if (store.state() == StoreInfo.State.UP && !impairment.isEmpty()) {
@@ -184,22 +201,59 @@ final class HealthCheck {
             }
         }
         warnings.addAll(leaderWarnings);
-        return new ClusterHealth(true, stores, regions, problems, warnings);
+        List<Advice> advice = new HealthAdvisor(members, stores, stopped, regions).advise();
+        return new ClusterHealth(true, stores, regions, problems, warnings, advice);
     }
 
-    private static List<String> storeWarnings(List<StoreInfo> stores) {
-        if (stores.size() > 1
-                && stores.stream()
-                        .allMatch(store -> store.state() == StoreInfo.State.DISCONNECTED)) {
-            return List.of(
+    /** The probe of a node's member finds a failure before the heartbeats of its store do. */
+    private static List<StoreInfo> stoppedStores(
+            List<MemberProbe> members, List<StoreInfo> stores) {
+        Set<String> silent =
+                members.stream()
+                        .filter(member -> member.result() == MemberProbe.Result.SILENT)
+                        .map(MemberProbe::address)
+                        .collect(Collectors.toSet());
+        boolean hasHeartbeats = hasHeartbeats(stores);
+        return stores.stream()
+                .filter(store -> store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED)
+                .filter(store ->
+                        silent.contains(store.address())
+                                || (hasHeartbeats && store.state() != StoreInfo.State.UP))
+                .toList();
+    }
+
+    private static boolean hasHeartbeats(List<StoreInfo> stores) {
+        return stores.size() < 2
+                || stores.stream().anyMatch(store -> store.state() != StoreInfo.State.DISCONNECTED);
+    }
+
+    /** Gives a node one name, that of its store, although its member has another ID. */
+    private static List<String> serverWarnings(
+            List<MemberProbe> members, List<StoreInfo> stores, List<StoreInfo> stopped) {
+        List<String> warnings = new ArrayList<>();
+        for (MemberProbe member : members) {
+            Optional<StoreInfo> store =
+                    stores.stream()
+                            .filter(each -> each.address().equals(member.address()))
+                            .findAny();
+            if (store.filter(stopped::contains).isEmpty()) {
+                String title =
+                        store.map(each -> "store " + Long.toUnsignedString(each.id()))
+                                .orElse("PD member " + Long.toUnsignedString(member.id()));
+                findingOf(member, title + " at ").ifPresent(warnings::add);
+            }
+        }
+        if (!hasHeartbeats(stores)) {
+            warnings.add(
                     "the PD leader has no recent heartbeat from any store; this is normal for a few seconds after its election");
         }
-        return stores.stream()
-                .filter(store -> store.state() != StoreInfo.State.UP)
-                .filter(store -> store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED)
-                .map(store ->
-                        nameOf(store) + " is " + store.state().name().toLowerCase(Locale.ROOT))
-                .toList();
+        for (StoreInfo store : stopped) {
+            String state = " is " + store.state().name().toLowerCase(Locale.ROOT);
+            warnings.add(
+                    nameOf(store)
+                            + (store.state() == StoreInfo.State.UP ? " does not respond" : state));
+        }
+        return warnings;
     }
 
     private static String nameOf(StoreInfo store) {

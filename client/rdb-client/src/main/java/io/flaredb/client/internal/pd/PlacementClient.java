@@ -15,6 +15,8 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.MemberProbe;
+import io.flaredb.client.internal.spi.MemberProbe.Result;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
@@ -48,7 +50,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.LongFunction;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
@@ -106,57 +107,49 @@ public final class PlacementClient {
                 .thenApply(server -> server.info());
     }
 
-    /** Returns a sentence about each known member that does not respond as that member. */
-    public CompletableFuture<List<String>> unreachableMembers(Deadline deadline) {
+    /** Asks each known member whether it responds as that member. */
+    public CompletableFuture<List<MemberProbe>> probeMembers(Deadline deadline) {
         return clusterInfo(deadline)
                 .thenCompose(info -> {
-                    CompletableFuture<List<String>> all =
-                            CompletableFuture.completedFuture(List.of());
-                    for (PdMember member : info.getMembersList()) {
-                        all =
-                                all.thenCombine(
-                                        member.getId() == info.getResponder().getId()
-                                                ? CompletableFuture.completedFuture(
-                                                        problemOf(member, info))
-                                                : probeAnyRoute(member, deadline),
-                                        (others, own) ->
-                                                Stream.concat(others.stream(), own.stream())
-                                                        .toList());
-                    }
-                    return all;
+                    List<CompletableFuture<MemberProbe>> probes =
+                            info.getMembersList().stream()
+                                    .map(member ->
+                                            member.getId() == info.getResponder().getId()
+                                                    ? CompletableFuture.completedFuture(
+                                                            resultOf(member, info))
+                                                    : probeAnyRoute(member, deadline))
+                                    .toList();
+                    return Futures.forEach(probes, probe -> probe)
+                            .thenApply(_ -> probes.stream().map(CompletableFuture::join).toList());
                 });
     }
 
     /** A member that only this client cannot reach is not a problem of the cluster. */
-    private CompletableFuture<Optional<String>> probeAnyRoute(PdMember member, Deadline deadline) {
-        CompletableFuture<Optional<String>> first = probe(member, deadline);
-        return first.thenCompose(problem ->
-                problem.isEmpty()
+    private CompletableFuture<MemberProbe> probeAnyRoute(PdMember member, Deadline deadline) {
+        CompletableFuture<MemberProbe> first = probe(member, deadline);
+        return first.thenCompose(result ->
+                result.isUp()
                         ? first
                         : connection
                                 .searchRoute(member.getAddress(), deadline)
                                 .thenCompose(relayed -> relayed ? probe(member, deadline) : first));
     }
 
-    private CompletableFuture<Optional<String>> probe(PdMember member, Deadline deadline) {
+    private CompletableFuture<MemberProbe> probe(PdMember member, Deadline deadline) {
         long timeoutNanos = Math.min(MEMBER_PROBE_NANOS, deadline.remainingNanos());
         return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
-                .handle((info, error) -> problemOf(member, info));
+                .handle((info, error) -> resultOf(member, info));
     }
 
-    private static Optional<String> problemOf(
+    private static MemberProbe resultOf(
             PdMember member, @Nullable GetClusterInfoResponse response) {
-        String name =
-                "PD member " + Long.toUnsignedString(member.getId()) + " at " + member.getAddress();
         if (response == null) {
-            return Optional.of(name + " does not respond");
+            return new MemberProbe(member.getId(), member.getAddress(), Result.SILENT, "");
         }
-        if (!response.getImpairment().isEmpty()) {
-            return Optional.of(name + " avoids leadership: " + response.getImpairment());
-        }
-        return response.getResponder().getId() == member.getId()
-                ? Optional.empty()
-                : Optional.of(name + " is gone: the server there does not have its data");
+        Result result =
+                response.getResponder().getId() == member.getId() ? Result.UP : Result.WIPED;
+        return new MemberProbe(
+                member.getId(), member.getAddress(), result, response.getImpairment());
     }
 
     /**

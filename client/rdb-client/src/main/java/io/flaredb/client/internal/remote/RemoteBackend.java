@@ -15,6 +15,7 @@ import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
@@ -271,8 +272,8 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
-        return placement.unreachableMembers(deadline);
+    public CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline) {
+        return placement.probeMembers(deadline);
     }
 
     @Override

@@ -91,8 +91,8 @@ public interface Backend extends AutoCloseable {
 
     CompletableFuture<Long> clusterId(Deadline deadline);
 
-    /** Returns a sentence about each member of the placement driver that does not respond. */
-    CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline);
+    /** Probes each member of the placement driver. An embedded store lists none. */
+    CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline);
 
     /**
      * Completes with its leader's warnings if the region could commit a write now. Writes nothing.

@@ -10,6 +10,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.ScriptedDeadlines;
@@ -190,10 +191,10 @@ class PdFailoverTest {
             servers.forEach(ScriptedServer::stop);
 
             assertThat(db.cluster().health().problems())
-                    .filteredOn(problem -> problem.startsWith("PD member"))
+                    .filteredOn(problem -> problem.startsWith("node"))
                     .containsExactly(
-                            "PD member 2 at " + address(1) + " does not respond",
-                            "PD member 3 at " + address(2) + " does not respond");
+                            "node " + address(1) + " does not respond",
+                            "node " + address(2) + " does not respond");
         }
     }
 
@@ -216,12 +217,11 @@ class PdFailoverTest {
 
             // Both members would respond to a probe that had any time.
             assertThat(
-                            client.unreachableMembers(
+                            client.probeMembers(
                                             deadline.withMinAttemptNanos(deadline::timeoutNanos))
                                     .join())
-                    .containsExactly(
-                            "PD member 2 at " + address(1) + " does not respond",
-                            "PD member 3 at " + address(2) + " does not respond");
+                    .extracting(MemberProbe::isUp)
+                    .containsExactly(true, false, false);
         }
     }
 }
