@@ -15,8 +15,10 @@ import io.flaredb.console.keys.ChangeFeedRegistry;
 import io.flaredb.console.keys.ConsoleUser;
 import io.flaredb.console.keys.EtcdBrowser;
 import io.flaredb.console.keys.EtcdBrowserProvider;
+import io.flaredb.console.keys.EtcdLeaseSearch;
 import io.flaredb.console.keys.KeyBrowser;
 import io.flaredb.console.keys.KeyTree;
+import io.flaredb.console.keys.KeyWriter;
 import io.flaredb.console.keys.LeaseBrowser;
 import io.flaredb.console.keys.LockSearch;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -84,6 +86,8 @@ final class ConsoleBackend implements AutoCloseable {
             return browseEtcd(operation, user, request);
         }
         KeyBrowser keys = new KeyBrowser(user, request.flag("raw"));
+        KeyWriter writer = new KeyWriter(user);
+        LeaseBrowser leases = new LeaseBrowser(user, () -> client(CallerIdentity.NODE));
         return switch (operation) {
             case SESSION, OVERVIEW ->
                     throw new IllegalArgumentException(operation + " needs no backend");
@@ -102,19 +106,32 @@ final class ConsoleBackend implements AutoCloseable {
                                     .map(each -> each.range().startInclusive()));
             case KEYS -> keys.list(request.range());
             case TREE -> KeyTree.children(keys, request.prefix(), request.range());
+            case PREVIOUS_PAGE ->
+                    request.flag("tree")
+                            ? KeyTree.previousPage(keys, request.prefix(), request.precedingRange())
+                            : keys.previousPage(request.precedingRange());
             case GET -> keys.get(request.bytes("key"));
             case PUT ->
-                    keys.put(
-                            request.bytes("key"),
-                            request.version(),
-                            request.bytes("value"),
-                            request.expiry());
-            case DELETE -> keys.delete(request.bytes("key"), request.version());
+                    keys.raw()
+                            ? writer.putRaw(request.bytes("key"), request.bytes("value"))
+                            : writer.put(
+                                    request.bytes("key"),
+                                    request.version(),
+                                    request.bytes("value"),
+                                    request.expiry());
+            case DELETE ->
+                    keys.raw()
+                            ? writer.deleteRaw(request.bytes("key"))
+                            : writer.delete(request.bytes("key"), request.version());
             case CHANGES -> feeds.poll(user, request.feed(), request.range());
-            case LEASES ->
-                    new LeaseBrowser(user)
-                            .list(request.has("after") ? request.lease("after") : null);
-            case LEASE -> new LeaseBrowser(user).inspect(request.lease("id"));
+            case LEASES -> leases.list(request.has("after") ? request.lease("after") : null);
+            case LEASE -> leases.inspect(request.lease("id"));
+            case LEASE_SEARCH -> leases.search(request.leasePrefix());
+            case LEASE_STATES -> leases.states(request.leases("ids", LeaseBrowser.PAGE_SIZE));
+            case REVOKE -> {
+                user.db().leases().revoke(request.lease("id"));
+                yield true;
+            }
             case LOCKS -> LockSearch.run(user, request.range());
         };
     }
@@ -133,9 +150,14 @@ final class ConsoleBackend implements AutoCloseable {
             case GET -> browser.get(request.bytes("key"));
             case LEASES -> browser.leases(request.has("after") ? request.etcdLease("after") : 0);
             case LEASE -> browser.lease(request.etcdLease("id"));
+            case LEASE_SEARCH -> EtcdLeaseSearch.run(browser, request.leasePrefix());
+            case REVOKE -> {
+                browser.revoke(request.etcdLease("id"));
+                yield true;
+            }
             default ->
                     throw new InvalidRequestException(
-                            "the console only reads the keys and leases of an etcd key space; use etcdctl");
+                            "the console cannot change or watch the keys of an etcd key space; use etcdctl");
         };
     }
 

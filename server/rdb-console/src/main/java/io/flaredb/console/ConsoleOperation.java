@@ -10,12 +10,16 @@ enum ConsoleOperation {
     SPACES,
     KEYS,
     TREE,
+    PREVIOUS_PAGE,
     GET,
     PUT,
     DELETE,
     CHANGES,
     LEASES,
     LEASE,
+    LEASE_SEARCH,
+    LEASE_STATES,
+    REVOKE,
     LOCKS;
 
     String path() {

@@ -1,6 +1,8 @@
 package io.flaredb.console;
 
 import com.google.common.base.Ascii;
+import com.google.common.base.Preconditions;
+import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
@@ -12,6 +14,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.lease.LeaseId;
 import java.time.Duration;
 import java.util.Base64;
+import java.util.List;
 import java.util.UUID;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -63,6 +66,31 @@ record JsonRequest(JsonObject fields) {
         return field(name, "32 hexadecimal digits", LeaseId::parse);
     }
 
+    List<LeaseId> leases(String name, int maxCount) {
+        if (!(fields.get(name) instanceof JsonArray ids) || ids.size() > maxCount) {
+            throw new InvalidRequestException(
+                    "%s must be an array of at most %d lease IDs".formatted(name, maxCount));
+        }
+        return ids.asList().stream()
+                .map(id -> {
+                    var element = new JsonObject();
+                    element.add(name, id);
+                    return new JsonRequest(element).lease(name);
+                })
+                .toList();
+    }
+
+    /** Returns the first digits of a lease ID, in lower case. */
+    String leasePrefix() {
+        return field(
+                "id",
+                "1 to 32 hexadecimal digits",
+                text -> {
+                    Preconditions.checkArgument(text.matches("\\p{XDigit}{1,32}"));
+                    return Ascii.toLowerCase(text);
+                });
+    }
+
     long etcdLease(String name) {
         return field(name, "up to 16 hexadecimal digits", text -> Long.parseUnsignedLong(text, 16));
     }
@@ -85,10 +113,15 @@ record JsonRequest(JsonObject fields) {
         return has("from") ? range.intersect(new KeyRange(bytes("from"), Bytes.EMPTY)) : range;
     }
 
-    /** A TTL of 0 removes the expiry. Without a TTL, the key keeps its expiry. */
+    /** Returns the keys that start with {@code prefix} and are below {@code from}. */
+    KeyRange precedingRange() {
+        return KeyRange.startingWith(prefix()).intersect(new KeyRange(Bytes.EMPTY, bytes("from")));
+    }
+
+    /** A TTL of 0 removes the expiry. Without a TTL or a lease, the key keeps its expiry. */
     Expiry expiry() {
         if (!has("ttlSeconds")) {
-            return Expiry.keep();
+            return has("lease") ? Expiry.lease(lease("lease")) : Expiry.keep();
         }
         int seconds = index("ttlSeconds");
         return seconds == 0 ? Expiry.none() : Expiry.after(Duration.ofSeconds(seconds));

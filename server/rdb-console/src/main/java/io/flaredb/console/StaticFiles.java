@@ -55,17 +55,25 @@ final class StaticFiles {
                         "charts.js",
                         "components.js",
                         "console.css",
+                        "dialog.js",
+                        "drafts.js",
                         "editor.js",
+                        "exact-text.js",
+                        "expiry.js",
                         "format.js",
                         "json.js",
+                        "key-labels.js",
                         "keys.js",
                         "leases.js",
                         "locks.js",
                         "logo.svg",
                         "nodes.js",
                         "overview.js",
+                        "paging.js",
                         "regions.js",
-                        "route.js")
+                        "route.js",
+                        "spaces.js",
+                        "value-field.js")
                 .forEach(name -> resources.put("/assets/" + name, "web/" + name));
         return Map.copyOf(resources);
     }

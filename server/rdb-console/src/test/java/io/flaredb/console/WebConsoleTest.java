@@ -154,8 +154,9 @@ class WebConsoleTest {
         assertThat(call("delete", "{'key':'aw=='}")).startsWith("400 version is required");
         assertThat(call("put", "{'key':'aw==','version':0,'value':'','ttlSeconds':-1}"))
                 .startsWith("400 ttlSeconds is -1; it must be between 0 and");
-        assertThat(call("put", "{'raw':true,'key':'aw==','version':0,'value':''}"))
-                .startsWith("400 the console cannot change raw keys");
+        assertThat(call("lease_search", "{'id':'-1'}"))
+                .isEqualTo("400 id is '-1'; it must be 1 to 32 hexadecimal digits");
+        assertThat(call("lease_states", "{'ids':[{}]}")).startsWith("400 ids is required");
     }
 
     @Test

@@ -8,7 +8,7 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the keys and leases of an etcd key space as a user of the console. Methods block, and throw
+ * Reads an etcd key space and revokes its leases as a user of the console. Methods block, and throw
  * {@link io.flaredb.client.FlareDbException}. Lease IDs are hexadecimal, as in etcdctl.
  */
 public interface EtcdBrowser extends KeyTree.KeySource {
@@ -46,4 +46,7 @@ public interface EtcdBrowser extends KeyTree.KeySource {
 
     /** Returns an empty result if the lease has ended. */
     Optional<LeaseDetails> lease(long id);
+
+    /** Ends a lease and deletes its keys. Only its owner and administrators may. */
+    void revoke(long id);
 }

@@ -7,7 +7,7 @@ public interface EtcdBrowserProvider {
     /**
      * Returns a browser.
      *
-     * @param asNode forwards the user's reads, because only nodes and administrators may call
+     * @param asNode forwards the user's requests, because only nodes and administrators may call
      *     extensions
      * @throws IllegalArgumentException if the name is invalid
      */

@@ -1,12 +1,9 @@
 package io.flaredb.console.keys;
 
+import com.google.common.collect.FluentIterable;
 import com.google.common.collect.Iterables;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.CasKv;
-import io.flaredb.client.CasResult;
-import io.flaredb.client.Expiry;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.lease.LeaseId;
@@ -17,33 +14,30 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Lists, reads and edits the keys of one key space. Raw keys have no version, so they are
- * read-only.
- */
+/** Lists and reads the CAS keys or the raw keys. */
 public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySource {
     static final int PAGE_KEYS = 50;
 
     /** After this many bytes of values, the rest of a page is listed without values. */
     public static final int PAGE_VALUE_BYTES = 1 << 20;
 
-    /** A key. The version is 0 for a raw key, and the value is null if it was not read. */
+    /**
+     * A key. The version is 0 for a raw key, and the value is null if it was not read.
+     *
+     * @param ofLock whether the lease is that of a holder or a waiter of a lock or an election
+     */
     public record Row(
             Bytes key,
             long version,
             @Nullable ValueExcerpt value,
             Optional<Duration> ttl,
             Optional<LeaseId> lease,
+            boolean ofLock,
             boolean writable)
             implements KeyTree.Leaf {}
 
     /** Consecutive keys, and the first key of the next page if there is one. */
     public record Listing(List<Row> rows, @Nullable Bytes next) {}
-
-    /**
-     * The result of a write. After a conflict, the version and value are the key's current ones.
-     */
-    public record Edit(boolean conflict, long version, Optional<ValueExcerpt> value) {}
 
     /** Returns the first page of the keys in a range that the user may read. */
     public Listing list(KeyRange range) {
@@ -61,6 +55,26 @@ public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySo
         }
         Bytes next = rows.size() > PAGE_KEYS ? rows.removeLast().key() : null;
         return new Listing(rows, next);
+    }
+
+    /**
+     * Returns the first key of the page that ends with a range, or an empty result if that is the
+     * first page.
+     */
+    public Optional<Bytes> previousPage(KeyRange preceding) {
+        List<Bytes> keys = lastKeys(preceding, PAGE_KEYS + 1);
+        return keys.size() > PAGE_KEYS ? Optional.of(keys.get(PAGE_KEYS - 1)) : Optional.empty();
+    }
+
+    /** Returns the last keys in a range that the user may read, in descending order. */
+    List<Bytes> lastKeys(KeyRange range, int limit) {
+        ScanOptions options =
+                ScanOptions.DEFAULT.withLimit(limit).withKeysOnly(true).withReverse(true);
+        return FluentIterable.from(user.readable(range).reversed())
+                .transformAndConcat(part -> scanPart(part, options))
+                .limit(limit)
+                .transform(VersionedEntry::key)
+                .toList();
     }
 
     @Override
@@ -84,22 +98,6 @@ public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySo
                                                 value.ttl(),
                                                 value.lease()));
         return found.map(entry -> row(entry, ValueExcerpt.forEditor(entry.value())));
-    }
-
-    public Edit put(Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
-        return toEdit(editable().put(key, expectedVersion, value, expiry));
-    }
-
-    public Edit delete(Bytes key, long expectedVersion) {
-        return toEdit(editable().delete(key, expectedVersion));
-    }
-
-    private CasKv editable() {
-        if (raw) {
-            throw new InvalidRequestException(
-                    "the console cannot change raw keys; use flaredb raw");
-        }
-        return user.db().cas();
     }
 
     /** Lazily scans the readable parts of a range. */
@@ -126,14 +124,7 @@ public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySo
                 value,
                 entry.ttl(),
                 entry.lease(),
-                !raw && user.privileges().allows(KeyAccess.WRITE, entry.key()));
-    }
-
-    private static Edit toEdit(CasResult result) {
-        return switch (result) {
-            case CasResult.Swapped(long version) -> new Edit(false, version, Optional.empty());
-            case CasResult.Conflict(long version, var value) ->
-                    new Edit(true, version, value.map(ValueExcerpt::forEditor));
-        };
+                entry.lease().filter(LeaseId::isOfLock).isPresent(),
+                user.privileges().allows(KeyAccess.WRITE, entry.key()));
     }
 }

@@ -77,6 +77,30 @@ public final class KeyTree {
         return new ChildPage(rows, null);
     }
 
+    /**
+     * Returns the first child of the page that ends with a range, or an empty result if that is the
+     * first page.
+     *
+     * @param preceding an initial part of the keys with the prefix
+     */
+    public static Optional<Bytes> previousPage(KeyBrowser keys, Bytes prefix, KeyRange preceding) {
+        KeyRange rest = preceding;
+        for (int children = 0; ; children++) {
+            List<Bytes> last = keys.lastKeys(rest, 1);
+            if (last.isEmpty()) {
+                return Optional.empty();
+            }
+            if (children == KeyBrowser.PAGE_KEYS) {
+                return Optional.of(rest.endExclusive());
+            }
+            Bytes directory = directoryOf(last.getFirst(), prefix);
+            rest =
+                    new KeyRange(
+                            preceding.startInclusive(),
+                            directory == null ? last.getFirst() : directory);
+        }
+    }
+
     /** Returns the key up to its first separator after the prefix, or null if it has none. */
     private static @Nullable Bytes directoryOf(Bytes key, Bytes prefix) {
         byte[] bytes = key.unsafeArray();

@@ -1,25 +1,44 @@
 package io.flaredb.console.keys;
 
+import com.google.common.base.Strings;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
 import io.flaredb.client.lease.LeaseSummary;
+import io.flaredb.client.lease.Leases;
+import java.math.BigInteger;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists and inspects leases. Only a cluster administrator may list them or inspect those of other
- * users.
+ * Lists, finds and inspects leases. Only a cluster administrator may list them, or learn the
+ * details of those of other users.
+ *
+ * @param asNode supplies the client that searches for a user who may not list leases. This class
+ *     then removes the leases of other users from the result.
  */
-public record LeaseBrowser(ConsoleUser user) {
-    static final int PAGE_SIZE = 50;
+public record LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
+    public static final int PAGE_SIZE = 50;
+
+    /** The length of a short ID. It bounds the leases that the node reads for an ordinary user. */
+    private static final int MIN_USER_DIGITS = 8;
+
+    private static final int MAX_SEARCHED = 1_000;
+    private static final int ID_DIGITS = 2 * ExpiryLimits.LEASE_ID_BYTES;
 
     /** Consecutive leases, and the ID after which the next page starts if there is one. */
     public record Listing(List<LeaseSummary> rows, @Nullable LeaseId next) {}
 
     /** A lease and its first keys. */
     public record Details(LeaseSummary lease, List<Bytes> keys, boolean hasMoreKeys) {}
+
+    /** A live lease. It has a summary if the user may inspect it. */
+    public record LiveLease(LeaseId id, Optional<LeaseSummary> summary) {}
 
     public Listing list(@Nullable LeaseId after) {
         List<LeaseSummary> leases = user.db().leases().list(null, after, PAGE_SIZE + 1);
@@ -33,9 +52,67 @@ public record LeaseBrowser(ConsoleUser user) {
         return user.db().leases().inspect(id, PAGE_SIZE + 1).map(LeaseBrowser::details);
     }
 
+    /**
+     * Finds the leases that the user may inspect by the first digits of their IDs.
+     *
+     * @param prefix 1 to 32 hexadecimal digits in lower case
+     */
+    public LeaseMatches<LeaseSummary> search(String prefix) {
+        boolean admin = user.privileges().isClusterAdmin();
+        if (!admin && prefix.length() < MIN_USER_DIGITS) {
+            throw new InvalidRequestException(
+                    "the ID has %d digits; enter at least %d"
+                            .formatted(prefix.length(), MIN_USER_DIGITS));
+        }
+        List<LeaseSummary> following =
+                reader().list(null, idBefore(prefix), admin ? PAGE_SIZE + 1 : MAX_SEARCHED);
+        return LeaseMatches.firstOf(
+                following.stream()
+                        .filter(lease -> lease.id().toString().startsWith(prefix))
+                        .filter(this::mayInspect)
+                        .toList());
+    }
+
+    /**
+     * Returns those of some leases that are live. Unlike a listing, it leaves no audit entry, so a
+     * page may repeat it. Any user that knows an ID can also learn from a store whether it is live.
+     */
+    public List<LiveLease> states(List<LeaseId> ids) {
+        Leases leases = reader();
+        return ids.stream()
+                .flatMap(id -> leases.inspect(id, 0).stream())
+                .map(lease ->
+                        new LiveLease(
+                                lease.id(), Optional.of(summary(lease)).filter(this::mayInspect)))
+                .toList();
+    }
+
+    private Leases reader() {
+        return (user.privileges().isClusterAdmin() ? user.db() : asNode.get()).leases();
+    }
+
+    private boolean mayInspect(LeaseSummary lease) {
+        return user.privileges().isClusterAdmin()
+                || lease.owner().equals(user.identity().userName());
+    }
+
+    /** Returns the greatest ID below those with a prefix, or null if there is none. */
+    private static @Nullable LeaseId idBefore(String prefix) {
+        var first = new BigInteger(Strings.padEnd(prefix, ID_DIGITS, '0'), 16);
+        return first.signum() == 0
+                ? null
+                : LeaseId.parse(
+                        Strings.padStart(
+                                first.subtract(BigInteger.ONE).toString(16), ID_DIGITS, '0'));
+    }
+
+    private static LeaseSummary summary(LeaseInfo lease) {
+        return new LeaseSummary(lease.id(), lease.ttl(), lease.remaining(), lease.owner());
+    }
+
     private static Details details(LeaseInfo lease) {
         return new Details(
-                new LeaseSummary(lease.id(), lease.ttl(), lease.remaining(), lease.owner()),
+                summary(lease),
                 lease.keys().stream().limit(PAGE_SIZE).toList(),
                 lease.keys().size() > PAGE_SIZE);
     }

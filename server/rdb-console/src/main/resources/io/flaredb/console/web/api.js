@@ -1,6 +1,8 @@
 // Requests to the node that served the page.
 import { useEffect, useState } from "./preact.js";
 
+/** @typedef {Error & {status: number}} ApiError */
+
 const TOKEN = "flaredb-token";
 const TIMEOUT_MS = 25_000;
 export const POLL_MS = 2_000;
@@ -34,10 +36,15 @@ export async function call(operation, request = {}) {
  * Loads data, and starts over when the JSON of `inputs` changes. A hidden tab sends no repeated requests.
  * `load` receives the previous data. `delayMs` maps data to the delay before the next load, or to null for none.
  * After a temporary error, the previous data remains and the load is retried.
+ * @template T
+ * @param {(previous?: T) => Promise<T>} load
+ * @param {unknown} inputs
+ * @param {(data: T) => number | null} delayMs
+ * @returns {{data?: T, error?: ApiError, reload: () => void}}
  */
 export function useLoader(load, inputs, delayMs = () => null) {
   const key = JSON.stringify(inputs);
-  const [state, setState] = useState({});
+  const [state, setState] = useState(/** @type {{key?: string, data?: T, error?: ApiError}} */ ({}));
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
     let active = true;
@@ -78,9 +85,3 @@ export const useClusterView = (operation, request) =>
     [operation, request],
     (data) => (data ? POLL_MS : 250),
   );
-
-/** Returns the etcd key spaces as the options of a Select. */
-export function useEtcdSpaces(current) {
-  const names = useQuery("spaces", {}).data ?? [];
-  return Object.fromEntries([...names, current].filter(Boolean).map((name) => [`etcd:${name}`, `etcd: ${name}`]));
-}

@@ -2,17 +2,19 @@
 import { html, render, useEffect, useLayoutEffect, useState } from "./preact.js";
 import { token, useQuery } from "./api.js";
 import { ErrorNotice, Loaded, Select } from "./components.js";
+import { DraftNotices, drafts } from "./drafts.js";
 import { capitalize } from "./format.js";
 import { Keys } from "./keys.js";
 import { Leases } from "./leases.js";
 import { Locks } from "./locks.js";
 import { Overview } from "./overview.js";
 import { Regions } from "./regions.js";
-import { currentRoute, link, linkInSpace } from "./route.js";
+import { link, linkInSpace, useRoute } from "./route.js";
 
 const PAGES = { overview: Overview, regions: Regions, keys: Keys, leases: Leases, locks: Locks };
 const THEMES = { system: "Auto theme", light: "Light theme", dark: "Dark theme" };
 const THEME = "flaredb-theme";
+const DRAFT_KEPT = "Changes to a key were not saved. To continue, sign in as the same user without reloading.";
 
 function ThemeSelect() {
   const [theme, setTheme] = useState(localStorage.getItem(THEME) ?? "system");
@@ -34,6 +36,7 @@ function SignIn({ error, onToken }) {
     <form class="card stack sign-in" onSubmit=${submit}>
       <h2>Sign in</h2>
       <p>Enter a token, or install a client certificate in your browser.</p>
+      ${!drafts.isEmpty() && html`<p class="notice warn" role="alert">${DRAFT_KEPT}</p>`}
       <label>Token<input name="token" type="password" pattern="[ -~]+" autocomplete="off" required /></label>
       <${ErrorNotice} error=${token.get() && error} />
       <button class="primary">Sign in</button>
@@ -42,22 +45,23 @@ function SignIn({ error, onToken }) {
 }
 
 function signOut() {
+  if (!drafts.isEmpty() && !confirm("Sign out, and discard the unsaved changes in this tab?")) return;
+  drafts.discardAll();
   token.clear();
   location.replace(location.pathname);
 }
 
 function App() {
-  const [route, setRoute] = useState(currentRoute());
+  const route = useRoute();
   const session = useQuery("session", {});
   const page = Object.hasOwn(PAGES, route.page) ? route.page : "overview";
-  useLayoutEffect(() => {
-    addEventListener("hashchange", () => setRoute(currentRoute()));
-    addEventListener("unauthenticated", session.reload);
-  }, []);
+  useLayoutEffect(() => addEventListener("unauthenticated", session.reload), []);
   useEffect(() => void (document.title = `${capitalize(page)} · FlareDB`), [page]);
   const href = (name) => (name === "keys" || name === "leases" ? linkInSpace(name) : link(name));
   const tab = (name) => html`<a href=${href(name)} aria-current=${name === page && "page"}>${capitalize(name)}</a>`;
-  const content = (user) => html`<${PAGES[page]} params=${route.params} user=${user} />`;
+  const content = (user) => html`
+    <${DraftNotices} owner=${user.name} />
+    <${PAGES[page]} key=${user.name} params=${route.params} user=${user} />`;
   return html`
     <header class="top">
       <span class="brand"><img src="assets/logo.svg" alt="" />FlareDB</span>
@@ -78,4 +82,4 @@ function App() {
     </main>`;
 }
 
-render(html`<${App} />`, document.getElementById("app"));
+render(html`<${App} />`, /** @type {HTMLElement} */ (document.getElementById("app")));

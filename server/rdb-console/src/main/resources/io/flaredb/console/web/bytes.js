@@ -35,11 +35,11 @@ export function unescapeBytes(text = "") {
 
 export const isTruncated = (excerpt) => atob(excerpt.start).length < excerpt.sizeBytes;
 
-/** Returns a value as text, or null if a text area cannot hold it unchanged. A text area drops carriage returns. */
+/** Returns a value as text, or null if it has invalid UTF-8 or control characters other than tabs and line ends. */
 export function toText(excerpt) {
   const binary = atob(excerpt.start);
   const text = decodeUtf8(isTruncated(excerpt) ? binary.replace(/[\xc2-\xf4][\x80-\xbf]{0,2}$/, "") : binary);
-  return text === null || /[\x00-\x08\x0b-\x1f\x7f]/.test(text) ? null : text;
+  return text === null || /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/.test(text) ? null : text;
 }
 
 /** Returns a value as text, including any control characters, or null if it is not valid UTF-8. */

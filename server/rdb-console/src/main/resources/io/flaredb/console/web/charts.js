@@ -22,6 +22,7 @@ function isolatedSamples(plot, series) {
   return [...values.keys()].filter((index) => present(index) && !present(index - 1) && !present(index + 1));
 }
 
+/** @returns {Omit<uPlot.Options, "width">} */
 function chartOptions(series, format) {
   const axis = {
     stroke: () => themeColor("muted"),
@@ -60,11 +61,11 @@ function chartOptions(series, format) {
 
 /** Each series has a `label`, a `color` and a function `of` a sample. */
 export function LineChart({ label, samples, series, format }) {
-  const container = useRef();
-  const plot = useRef();
+  const container = useRef(/** @type {HTMLElement | null} */ (null));
+  const plot = useRef(/** @type {uPlot | null} */ (null));
   const labels = series.map(({ label }) => label).join();
   useLayoutEffect(() => {
-    const element = container.current;
+    const element = /** @type {HTMLElement} */ (container.current);
     const chart = (plot.current = new uPlot(
       { ...chartOptions(series, format), width: element.clientWidth },
       [],
@@ -85,7 +86,7 @@ export function LineChart({ label, samples, series, format }) {
       sample.time - samples[index - 1]?.time > GAP_MS ? [{ time: sample.time - 1 }, sample] : [sample],
     );
     const values = series.map(({ of }) => points.map((point) => of(point) ?? null));
-    plot.current.setData([points.map((point) => point.time), ...values]);
+    plot.current?.setData([points.map((point) => point.time), ...values]);
   }, [samples]);
   return html`<div class="chart" ref=${container} role="group" aria-label=${label} />`;
 }
@@ -110,7 +111,7 @@ function drawHeat(canvas, { times, rows, color, start, max }) {
 /** Each row has a `label`, one of `values` per time, and optionally an `href`. */
 export function HeatMap({ times, rows, color }) {
   const canvas = useRef();
-  const [pointer, setPointer] = useState(null);
+  const [pointer, setPointer] = useState(/** @type {number | null} */ (null));
   const end = times.at(-1);
   const start = Math.min(times[0] - SAMPLE_MS, end - MIN_WINDOW_MS);
   const max = Math.max(1, ...rows.flatMap((row) => row.values));

@@ -2,7 +2,8 @@
 import { html, useLayoutEffect, useRef } from "./preact.js";
 import { escapeBytes, isTruncated, toHex, toText } from "./bytes.js";
 import { capitalize } from "./format.js";
-import { linkInSpace, linkWith } from "./route.js";
+import { labelKeys } from "./key-labels.js";
+import { linkInSpace } from "./route.js";
 
 export const Badge = ({ tone = "", children }) => html`<span class="badge ${tone}">${children}</span>`;
 
@@ -42,16 +43,6 @@ export function Table({ label, columns, rows, rowKey, empty }) {
     </div>`;
 }
 
-/** Links to other pages of a list, whose position is in the URL parameter `name`. */
-export function Pager({ name, current, next }) {
-  if (!current && !next) return null;
-  return html`
-    <nav class="pager" aria-label="Pages">
-      ${current && html`<a class="button" href=${linkWith({ [name]: null })}>First page</a>`}
-      ${next && html`<a class="button" href=${linkWith({ [name]: next })}>Next page</a>`}
-    </nav>`;
-}
-
 export const Toggle = ({ label, checked, onChange }) => html`
   <label class="toggle">
     <input type="checkbox" checked=${Boolean(checked)} onChange=${(event) => onChange(event.target.checked)} />
@@ -66,11 +57,13 @@ export const Select = ({ label, options, value, onChange }) => html`
 
 export function SearchForm({ label, value = "", onSearch, children }) {
   // The input is uncontrolled, so a refresh of the page's data does not discard what is being typed.
-  const input = useRef();
-  useLayoutEffect(() => void (input.current.value = value), [value]);
+  const input = useRef(/** @type {HTMLInputElement | null} */ (null));
+  useLayoutEffect(() => {
+    if (input.current) input.current.value = value;
+  }, [value]);
   function submit(event) {
     event.preventDefault();
-    onSearch(input.current.value);
+    onSearch(input.current?.value);
   }
   return html`
     <form class="toolbar" role="search" onSubmit=${submit}>
@@ -80,29 +73,22 @@ export function SearchForm({ label, value = "", onSearch, children }) {
     </form>`;
 }
 
-export function Dialog({ title, onClose, children }) {
-  const dialog = useRef();
-  useLayoutEffect(() => {
-    const opener = document.activeElement;
-    dialog.current.showModal();
-    return () => setTimeout(() => opener?.focus());
-  }, []);
-  return html`
-    <dialog ref=${dialog} aria-label=${title} onClose=${onClose}>
-      <header><h2>${title}</h2><button onClick=${onClose}>Close</button></header>
-      <div class="stack">${children}</div>
-    </dialog>`;
-}
-
 /** `items` maps each term to its description. Terms without one are omitted. */
 export function Facts({ items }) {
   const present = Object.entries(items).filter(([, value]) => value);
   return html`<dl>${present.map(([term, value]) => html`<div><dt>${term}</dt><dd>${value}</dd></div>`)}</dl>`;
 }
 
-export function KeyLink({ bytes, href = (key) => linkInSpace("keys", { prefix: key, key }) }) {
+/**
+ * Returns the `label` of a KeyLink for a list with these keys.
+ * @param {string[]} keys in Base64
+ */
+export const labelsOf = (keys) => labelKeys(keys.map(escapeBytes));
+
+/** @param {{bytes: string, label: (key: string) => string, href?: (key: string) => string}} props */
+export function KeyLink({ bytes, label, href = (key) => linkInSpace("keys", { prefix: key, key }) }) {
   const key = escapeBytes(bytes);
-  return html`<a class="key" href=${href(key)} title=${key}>${key}</a>`;
+  return html`<a class="key" href=${href(key)} title=${key}>${label(key)}</a>`;
 }
 
 export const LeaseLink = ({ id }) =>

@@ -23,6 +23,7 @@ export const percent = new Intl.NumberFormat("en", { style: "percent" }).format;
 export function duration(ms) {
   if (ms < 1_000) return `${significant(ms)} ms`;
   if (ms < 60_000) return `${Math.round(ms / 100) / 10} s`;
+  /** @type {[string, number][]} */
   const units = [
     ["d", 86_400_000],
     ["h", 3_600_000],

@@ -1,12 +1,17 @@
 // The keys page: a listing by prefix or as a tree, and its live changes.
-import { html } from "./preact.js";
-import { POLL_MS, call, useEtcdSpaces, useLoader, useQuery } from "./api.js";
+import { html, useState } from "./preact.js";
+import { POLL_MS, call, useLoader } from "./api.js";
 import { escapeBytes, unescapeBytes } from "./bytes.js";
-import { Badge, Card, KeyLink, LeaseLink, Loaded, Pager, Preview } from "./components.js";
-import { SearchForm, Select, Table, Toggle } from "./components.js";
+import { Badge, Card, KeyLink, LeaseLink, Loaded, Preview } from "./components.js";
+import { SearchForm, Select, Table, Toggle, labelsOf } from "./components.js";
 import { KeyDialog } from "./editor.js";
 import { duration, size, timeOfDay } from "./format.js";
-import { etcdSpace, linkWith, navigate } from "./route.js";
+import { labelKeys } from "./key-labels.js";
+import { Pager, forwardList, leaveEmptyPage } from "./paging.js";
+import { etcdSpace, leaveDialog, linkWith, navigate, redirect } from "./route.js";
+import { MatchesElsewhere, inSpace, listEtcdSpaces, searchSpaces, useEtcdSpaces } from "./spaces.js";
+
+/** @typedef {{raw: boolean, etcd?: string, tree: boolean, prefix: string}} KeyList The prefix is in Base64. */
 
 const SPACES = { cas: "CAS keys", raw: "Raw keys" };
 const FOLLOW_MS = 1_000;
@@ -18,18 +23,25 @@ function expiry({ ttl, lease }) {
   return ttl === undefined ? html`<span class="muted">never</span>` : `in ${duration(ttl)}`;
 }
 
-const keyCell = (row) => html`<${KeyLink} bytes=${row.key} href=${(key) => linkWith({ key })} />`;
+/**
+ * Returns the cell that links to the key of one of these rows.
+ * @param {{key?: string}[]} rows
+ */
+function keyCellOf(rows) {
+  const label = labelsOf(rows.flatMap((row) => row.key ?? []));
+  return (row) => html`<${KeyLink} bytes=${row.key} label=${label} href=${(key) => linkWith({ key })} />`;
+}
+
 const valueCell = ({ value }) => value && html`<${Preview} value=${value} />`;
 const VERSION = { title: "Version", style: "number", cell: (row) => row.version };
 const RAW_COLUMNS = [
-  { title: "Key", cell: keyCell },
   { title: "Value", style: "fill", cell: (row) => valueCell(row) ?? html`<span class="muted">not loaded</span>` },
   { title: "Size", style: "number", cell: ({ value }) => (value ? size(value.sizeBytes) : "–") },
 ];
 const EXPIRES = { title: "Expires", cell: expiry };
 const CAS_COLUMNS = [...RAW_COLUMNS, VERSION, EXPIRES];
 const ETCD_COLUMNS = [...RAW_COLUMNS, { title: "Revision", style: "number", cell: (row) => row.modRevision }, EXPIRES];
-const CHANGE_COLUMNS = [
+const changeColumns = (keyCell) => [
   { title: "Time", cell: ({ time }) => time && timeOfDay(time) },
   { title: "Change", cell: ({ type }) => html`<${Badge} tone=${CHANGE_TONES[type]}>${type}<//>` },
   { title: "Key", cell: (row) => (row.type === "gap" ? "Changes may have been skipped" : keyCell(row)) },
@@ -40,15 +52,16 @@ const CHANGE_COLUMNS = [
 const directoryLink = (prefix) => linkWith({ prefix, from: null });
 
 /** Names each row relative to the current directory, and leaves the other cells of a directory empty. */
-function treeColumns([key, ...others], directory) {
+function treeColumns(others, rows, directory) {
+  const labelOf = labelKeys(rows.map((row) => escapeBytes(row.key).slice(directory.length)));
   function name(row) {
     const path = escapeBytes(row.key);
     const href = row.directory ? directoryLink(path) : linkWith({ key: path });
-    const label = path.slice(directory.length) || "(this prefix)";
+    const label = labelOf(path.slice(directory.length)) || "(this prefix)";
     return html`<a class="key ${row.directory ? "directory" : "leaf"}" href=${href} title=${path}>${label}</a>`;
   }
   const ofLeaf = (column) => ({ ...column, cell: (row) => !row.directory && column.cell(row) });
-  return [{ ...key, cell: name }, ...others.map(ofLeaf)];
+  return [{ title: "Key", cell: name }, ...others.map(ofLeaf)];
 }
 
 function Breadcrumbs({ root, directory }) {
@@ -58,10 +71,30 @@ function Breadcrumbs({ root, directory }) {
   return html`<span class="crumbs"><a href=${directoryLink(null)}>${root}</a>${names.map(crumb)}</span>`;
 }
 
-async function listKeys(request) {
-  if (!request.tree) return call("keys", request);
-  const { rows, next } = await call("tree", request);
-  return { rows: rows.map(({ key, leaf }) => leaf ?? { key, directory: true }), next };
+/**
+ * @param {KeyList} list
+ * @param {string} [from] as in the URL
+ */
+async function listKeys(list, from) {
+  const page = await call(list.tree ? "tree" : "keys", { ...list, from: unescapeBytes(from) });
+  const rows = list.tree ? page.rows.map(({ key, leaf }) => leaf ?? { key, directory: true }) : page.rows;
+  return { rows, next: page.next && escapeBytes(page.next) };
+}
+
+/** @param {KeyList} list */
+function etcdPages(list) {
+  const order = (/** @type {string} */ key) => atob(unescapeBytes(key));
+  return forwardList(list, (from) => listKeys(list, from), order);
+}
+
+/**
+ * @param {KeyList} list
+ * @param {string} from
+ */
+async function previousPage(list, from) {
+  if (list.etcd) return etcdPages(list).previous(from);
+  const start = await call("previous_page", { ...list, from: unescapeBytes(from) });
+  return start && escapeBytes(start);
 }
 
 async function pollChanges(prefix, previous) {
@@ -79,40 +112,54 @@ function Changes({ prefix }) {
   );
   function content({ changes, delayed }) {
     const [tone, state] = delayed || query.error ? ["warn", "Reconnecting"] : ["good", "Live"];
+    const columns = changeColumns(keyCellOf(changes));
     return html`
       <${Card} title="Changes" actions=${html`<${Badge} tone=${tone}>${state}<//>`}>
         <div class="short">
-          <${Table} label="Changes" columns=${CHANGE_COLUMNS} rows=${changes} empty="Waiting for a change." />
+          <${Table} label="Changes" columns=${columns} rows=${changes} empty="Waiting for a change." />
         </div>
       <//>`;
   }
   return html`<${Loaded} query=${query}>${content}<//>`;
 }
 
-/** Returns the first etcd key space that has keys with a prefix, or null. */
-async function findEtcdSpace(prefix) {
-  for (const etcd of await call("spaces")) {
-    if ((await call("keys", { etcd, prefix })).rows.length > 0) return `etcd:${etcd}`;
-  }
-  return null;
+/**
+ * @param {string} space
+ * @param {string} prefix
+ */
+const hasKeys = async (space, prefix) => (await call("keys", { ...inSpace(space), prefix })).rows.length > 0;
+
+/**
+ * Returns a page, or nothing if it has redirected to another one.
+ * @param {KeyList} list
+ * @param {string | undefined} from
+ * @param {boolean} mayContinue whether a search that finds no CAS key continues in the etcd key spaces
+ */
+async function loadKeys(list, from, mayContinue) {
+  const hash = location.hash;
+  const page = await listKeys(list, from);
+  if (list.etcd) etcdPages(list).remember(from, page.next);
+  if (page.rows.length > 0) return page;
+  if (from) return (await leaveEmptyPage("from", from, () => previousPage(list, from))) ? undefined : page;
+  if (!mayContinue) return page;
+  const { found } = await searchSpaces(await listEtcdSpaces().catch(() => []), (space) => hasKeys(space, list.prefix));
+  if (found.length === 0 || location.hash !== hash) return page;
+  redirect({ space: found[0] });
+  return undefined;
 }
 
-/** Unless the user has chosen a key space, a search that finds no CAS key continues in those of etcd. */
-async function loadKeys(request, mayContinue) {
-  const page = location.hash;
-  const listing = await listKeys(request);
-  const space = mayContinue && listing.rows.length === 0 && (await findEtcdSpace(request.prefix).catch(() => null));
-  if (!space || location.hash !== page) return listing;
-  location.replace(linkWith({ space }));
-}
-
-/** Raw and CAS keys are separate, so a search in one of them can miss the key that the user means. */
-function OtherSpace({ raw, prefix }) {
-  const { data } = useQuery("keys", { raw: !raw, prefix });
-  const [space, kind] = raw ? ["cas", "CAS"] : ["raw", "raw"];
-  const href = linkWith({ space, from: null });
-  const notice = html`<p class="notice">There are matches among the <a href=${href}>${kind} keys</a>.</p>`;
-  return data?.rows.length > 0 && notice;
+/**
+ * @param {{space: string, prefix: string, isEmpty: boolean, admin: boolean, searches: number}} props
+ */
+function KeysElsewhere({ space, prefix, isEmpty, admin, searches }) {
+  // An etcd key space may deny an ordinary user, and each denial is recorded in the audit log.
+  const etcdSpaces = async () => (isEmpty || admin ? listEtcdSpaces() : []);
+  const others = async () => [...Object.keys(SPACES), ...(await etcdSpaces())].filter((other) => other !== space);
+  return html`
+    <${MatchesElsewhere}
+      noun="keys" candidates=${others} hasMatches=${(other) => hasKeys(other, prefix)}
+      inputs=${[space, prefix, searches]} isEmpty=${isEmpty}
+    />`;
 }
 
 export function Keys({ params, user }) {
@@ -123,45 +170,49 @@ export function Keys({ params, user }) {
   const space = cas ? "cas" : params.space;
   const follow = cas && Boolean(params.follow);
   const tree = Boolean(params.tree);
-  const request = { raw, etcd, follow, tree, prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
+  const list = { raw, etcd, tree, prefix: unescapeBytes(params.prefix) };
   const isPlainSearch = Object.keys(params).every((name) => name === "prefix" || name === "tree");
+  const [searches, setSearches] = useState(0);
   const query = useLoader(
-    () => loadKeys(request, isPlainSearch),
-    request,
+    () => loadKeys(list, params.from, isPlainSearch),
+    [list, params.from, follow],
     () => (follow ? POLL_MS : null),
   );
   function search(prefix) {
     navigate({ prefix, from: null });
+    setSearches(searches + 1);
     query.reload();
   }
   function closeDialog() {
-    navigate({ key: null, create: null });
+    leaveDialog("key", "create");
     query.reload();
   }
   const selectSpace = (space) => navigate({ space, from: null });
   const scope = !user.readsAllKeys && html`<small>Only the keys that ${user.name} may read</small>`;
   const [kind, columns] = etcd ? ["etcd", ETCD_COLUMNS] : raw ? ["raw", RAW_COLUMNS] : ["CAS", CAS_COLUMNS];
   const empty = params.prefix ? `No keys start with “${params.prefix}”.` : `There are no ${kind} keys.`;
-  const directory = escapeBytes(request.prefix).replace(/[^/]*$/, "");
+  const directory = escapeBytes(list.prefix).replace(/[^/]*$/, "");
   const title = tree ? html`<${Breadcrumbs} root=${spaces[space]} directory=${directory} />` : spaces[space];
-  const shown = tree ? treeColumns(columns, directory) : columns;
-  const content = ({ rows, next }) => html`
-    ${!etcd && (params.prefix || rows.length === 0) && html`<${OtherSpace} raw=${raw} prefix=${request.prefix} />`}
-    <${Card} title=${title} actions=${scope}>
-      <${Table} label="Keys" columns=${shown} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
-    <//>
-    <${Pager} name="from" current=${params.from} next=${next && escapeBytes(next)} />`;
+  function content({ rows, next }) {
+    const shown = tree ? treeColumns(columns, rows, directory) : [{ title: "Key", cell: keyCellOf(rows) }, ...columns];
+    const elsewhere = { space, prefix: list.prefix, isEmpty: rows.length === 0, admin: user.admin, searches };
+    return html`
+      ${(params.prefix || rows.length === 0) && html`<${KeysElsewhere} ...${elsewhere} />`}
+      <${Card} title=${title} actions=${scope}>
+        <${Table} label="Keys" columns=${shown} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
+      <//>
+      <${Pager} name="from" current=${params.from} next=${next} previous=${() => previousPage(list, params.from)} />`;
+  }
+  const dialog = { owner: user.name, space, name: params.key, prefix: params.prefix, onClose: closeDialog };
+  const dialogId = JSON.stringify([space, params.key, params.prefix]);
   return html`
     <${SearchForm} label="Key prefix" value=${params.prefix} onSearch=${search}>
       <${Select} label="Key space" options=${spaces} value=${space} onChange=${selectSpace} />
       <${Toggle} label="Tree" checked=${tree} onChange=${(tree) => navigate({ tree, from: null })} />
       ${cas && html`<${Toggle} label="Follow live" checked=${follow} onChange=${(follow) => navigate({ follow })} />`}
-      ${cas && html`<a class="button primary" href=${linkWith({ create: true })}>New key</a>`}
+      ${!etcd && html`<a class="button primary" href=${linkWith({ create: true })}>New key</a>`}
     <//>
-    ${follow && html`<${Changes} prefix=${request.prefix} />`}
+    ${follow && html`<${Changes} prefix=${list.prefix} />`}
     <${Loaded} query=${query}>${content}<//>
-    ${
-      (params.key || params.create) &&
-      html`<${KeyDialog} name=${params.key} prefix=${params.prefix} raw=${raw} onClose=${closeDialog} />`
-    }`;
+    ${(params.key || params.create) && html`<${KeyDialog} key=${dialogId} ...${dialog} />`}`;
 }

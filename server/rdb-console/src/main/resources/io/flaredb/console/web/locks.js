@@ -2,8 +2,9 @@
 import { html } from "./preact.js";
 import { POLL_MS, call, useLoader } from "./api.js";
 import { escapeBytes, unescapeBytes } from "./bytes.js";
-import { Card, KeyLink, LeaseLink, Loaded, Pager, SearchForm, Table } from "./components.js";
+import { Card, KeyLink, LeaseLink, Loaded, SearchForm, Table, labelsOf } from "./components.js";
 import { integer, plural } from "./format.js";
+import { Pager, forwardList, leaveEmptyPage } from "./paging.js";
 import { navigate } from "./route.js";
 
 const PAGE_LOCKS = 50;
@@ -17,8 +18,8 @@ const queue = ({ waiters, waiterCount }) => html`
   <ol>${waiters.map((waiter) => html`<li>${participant(waiter)}</li>`)}</ol>
   ${waiterCount > waiters.length && html`<small>and ${integer(waiterCount - waiters.length)} more</small>`}`;
 
-const COLUMNS = [
-  { title: "Name", cell: (lock) => html`<${KeyLink} bytes=${lock.name} />` },
+const columnsWith = (label) => [
+  { title: "Name", cell: (lock) => html`<${KeyLink} bytes=${lock.name} label=${label} />` },
   { title: "Holder", cell: ({ holder }) => (holder ? participant(holder) : NONE) },
   { title: "Fencing token", style: "number", cell: ({ holder }) => holder?.version ?? "–" },
   { title: "Waiters, in order", cell: (lock) => (lock.waiterCount ? queue(lock) : NONE) },
@@ -52,9 +53,31 @@ function progress({ searching, steps, keysRead }) {
   return steps === 1 ? "Updates live" : `Searched ${plural(keysRead, "key")} once. Narrow the prefix for live updates.`;
 }
 
+/**
+ * Searches until a page is complete, and returns the cursor of the next one.
+ * @param {string} prefix in Base64
+ * @param {string} [from] as in the URL
+ */
+async function skipPage(prefix, from) {
+  let result;
+  do result = await searchStep({ prefix, from: unescapeBytes(from) }, result);
+  while (result.searching);
+  return { next: result.next && escapeBytes(result.next) };
+}
+
 export function Locks({ params }) {
   const request = { prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
-  const query = useLoader((previous) => searchStep(request, previous), request, delayMs);
+  const order = (/** @type {string} */ key) => atob(unescapeBytes(key));
+  const pages = forwardList(["locks", request.prefix], (from) => skipPage(request.prefix, from), order);
+  const previous = () => pages.previous(params.from);
+  async function load(before) {
+    const result = await searchStep(request, before);
+    if (!result.searching) pages.remember(params.from, result.next && escapeBytes(result.next));
+    const isEmpty = params.from && !result.next && result.locks.length === 0;
+    if (isEmpty) await leaveEmptyPage("from", params.from, previous);
+    return result;
+  }
+  const query = useLoader(load, request, delayMs);
   function search(prefix) {
     navigate({ prefix, from: null });
     query.reload();
@@ -62,11 +85,13 @@ export function Locks({ params }) {
   function content(result) {
     const { locks, next, searching } = result;
     const empty = next ? "No locks found so far." : "No locks are held.";
+    const columns = columnsWith(labelsOf(locks.map((lock) => lock.name)));
+    const nextCursor = !searching && next && escapeBytes(next);
     return html`
       <${Card} title="Locks and elections" actions=${html`<small>${!query.error && progress(result)}</small>`}>
-        <${Table} label="Locks" columns=${COLUMNS} rows=${locks} rowKey=${(lock) => lock.name} empty=${empty} />
+        <${Table} label="Locks" columns=${columns} rows=${locks} rowKey=${(lock) => lock.name} empty=${empty} />
       <//>
-      <${Pager} name="from" current=${params.from} next=${!searching && next && escapeBytes(next)} />`;
+      <${Pager} name="from" current=${params.from} next=${nextCursor} previous=${previous} />`;
   }
   return html`
     <${SearchForm} label="Prefix of the lock names" value=${params.prefix} onSearch=${search} />

@@ -3,8 +3,10 @@ import { html } from "./preact.js";
 import { useClusterView } from "./api.js";
 import { escapeBytes } from "./bytes.js";
 import { HeatMap } from "./charts.js";
-import { Badge, Card, Empty, Loaded, Pager, Select, Table, Toggle } from "./components.js";
+import { Badge, Card, Empty, Loaded, Select, Table, Toggle } from "./components.js";
 import { enumName, plural, rate, size } from "./format.js";
+import { labelKeys } from "./key-labels.js";
+import { Pager } from "./paging.js";
 import { linkWith, navigate } from "./route.js";
 
 const METRICS = { all: "Reads and writes", reads: "Reads", writes: "Writes" };
@@ -16,10 +18,19 @@ function boundary(key, unbounded) {
   return name ? `(${last === "0" ? "after " : ""}etcd: ${name})` : escapeBytes(key) || unbounded;
 }
 
-const rangeText = ({ start, end }) => `${boundary(start, "(start)")} → ${boundary(end, "(end)")}`;
+/**
+ * Returns a function that describes one of some key ranges.
+ * @param {{bounds: {start?: string, end?: string}}[]} regions
+ */
+function rangeTexts(regions) {
+  const ends = ({ start, end }) => [boundary(start, "(start)"), boundary(end, "(end)")];
+  const label = labelKeys(regions.flatMap(({ bounds: { start, end } }) => ends({ start, end })));
+  return (bounds) => ends(bounds).map(label).join(" → ");
+}
 
 function Load({ view: { times, bands }, metric }) {
   if (times.length === 0 || bands.length === 0) return html`<${Empty}>No samples yet.<//>`;
+  const rangeText = rangeTexts(bands);
   const rows = bands.map((band) => ({
     label: rangeText(band.bounds),
     href: band.count > 1 && linkWith({ first: band.first, count: band.count, page: null }),
@@ -48,6 +59,7 @@ function Placement({ view: { rows, stores, current, matching } }) {
       .map((replica) => html`<${Replica} ...${replica} />`);
   const health = (region) => html`
     <span title=${region.problem}><${Badge} tone=${TONES[region.health]}>${enumName(region.health)}<//></span>`;
+  const rangeText = rangeTexts(rows);
   const columns = [
     { title: "Region", cell: (region) => region.id },
     { title: "Keys", cell: ({ bounds }) => html`<code class="key">${rangeText(bounds)}</code>` },
@@ -67,11 +79,12 @@ export function Regions({ params }) {
   const { first, count, page, unhealthy } = params;
   const metric = Object.hasOwn(METRICS, params.metric) ? params.metric : "all";
   const query = useClusterView("regions", { first, count, page, unhealthy: Boolean(unhealthy) });
+  const previous = async () => Number(page) - 1;
   const content = (view) => html`
     ${!view.current && html`<p class="notice bad">The cluster is unavailable. This is its last known state.</p>`}
     <${Card} title="Requests by key range"><${Load} view=${view} metric=${metric} /><//>
     <${Placement} view=${view} />
-    <${Pager} name="page" current=${page} next=${view.hasNext && Number(page ?? 0) + 1} />`;
+    <${Pager} name="page" current=${page} next=${view.hasNext && Number(page ?? 0) + 1} previous=${previous} />`;
   const filter = (unhealthy) => navigate({ unhealthy, page: null });
   return html`
     <div class="toolbar">

@@ -71,12 +71,12 @@ class KeyViewsTest {
     }
 
     @Test
-    void rawKeysAreSeparateAndReadOnly() {
+    void rawKeysAreSeparate() {
         putKeys(1);
         db.raw().put(utf8("r"), utf8("v"));
         assertThat(new KeyBrowser(user, true).list(KeyRange.ALL).rows())
                 .map(row -> row.key().utf8() + " " + row.writable())
-                .containsExactly("r false");
+                .containsExactly("r true");
     }
 
     @Test
@@ -85,13 +85,43 @@ class KeyViewsTest {
                 Stream.generate(() -> db.leases().grantUnmanaged(Duration.ofHours(1)))
                         .limit(LeaseBrowser.PAGE_SIZE + 1)
                         .toList();
-        var first = new LeaseBrowser(user).list(null);
-        var second = new LeaseBrowser(user).list(first.next());
+        var first = new LeaseBrowser(user, () -> db).list(null);
+        var second = new LeaseBrowser(user, () -> db).list(first.next());
         assertThat(
                         Stream.concat(first.rows().stream(), second.rows().stream())
                                 .map(LeaseSummary::id))
                 .containsExactlyInAnyOrderElementsOf(ids);
         assertThat(second.next()).isNull();
+    }
+
+    @Test
+    void findsALeaseByEveryPrefixOfItsId() {
+        var leases = new LeaseBrowser(user, () -> db);
+        String id = db.leases().grantUnmanaged(Duration.ofHours(1)).toString();
+        for (int digits = 1; digits <= id.length(); digits++) {
+            assertThat(leases.search(id.substring(0, digits)).rows())
+                    .map(lease -> lease.id().toString())
+                    .containsExactly(id);
+        }
+        assertThat(leases.search("0000").rows()).isEmpty();
+        assertThat(leases.search("ffff").rows()).isEmpty();
+    }
+
+    @Test
+    void thePreviousPageOfATreeCountsEachDirectoryOnce() {
+        List<Bytes> keys = putKeys(KeyBrowser.PAGE_KEYS);
+        keys.forEach(key ->
+                List.of("/a", "/b").forEach(child -> db.cas().put(key.concat(utf8(child)), key)));
+        var browser = new KeyBrowser(user, false);
+
+        assertThat(
+                        KeyTree.previousPage(
+                                browser, Bytes.EMPTY, new KeyRange(Bytes.EMPTY, utf8("k030"))))
+                .contains(utf8("k005"));
+        assertThat(
+                        KeyTree.previousPage(
+                                browser, Bytes.EMPTY, new KeyRange(Bytes.EMPTY, utf8("k025"))))
+                .isEmpty();
     }
 
     @Test
@@ -102,7 +132,7 @@ class KeyViewsTest {
 
         assertThat(db.leases().inspect(id, 2).orElseThrow().keys()).isEqualTo(keys.subList(0, 2));
         assertThatThrownBy(() -> db.leases().inspect(id, -1)).hasMessageContaining("maxKeys is -1");
-        var details = new LeaseBrowser(user).inspect(id).orElseThrow();
+        var details = new LeaseBrowser(user, () -> db).inspect(id).orElseThrow();
         assertThat(details.keys()).hasSize(LeaseBrowser.PAGE_SIZE);
         assertThat(details.hasMoreKeys()).isTrue();
     }

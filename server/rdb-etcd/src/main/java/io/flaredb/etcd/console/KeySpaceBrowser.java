@@ -1,5 +1,6 @@
 package io.flaredb.etcd.console;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -21,6 +22,7 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeasePage;
 import io.flaredb.etcd.proto.LeasePageRequest;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.proxy.KvProxy;
@@ -31,7 +33,7 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Reads a key space for the web console, on behalf of its user. */
+/** Reads a key space and revokes its leases for the web console, on behalf of its user. */
 public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespace namespace)
         implements EtcdBrowser {
     /** The service that the console loads. */
@@ -129,6 +131,18 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
                 .map(lease -> new LeaseDetails(lease, keys, page.getKeysCount() > PAGE_SIZE));
     }
 
+    @Override
+    public void revoke(long id) {
+        var request =
+                KeySpaceRequest.newBuilder()
+                        .setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(id));
+        parse(
+                cluster.write(
+                        namespace,
+                        request.build().toByteString(),
+                        KvProxy.userOf(user.identity())));
+    }
+
     private KeySpaceResponse read(RangeRequest.Builder range) {
         return read(KeySpaceRequest.newBuilder().setRange(range));
     }
@@ -139,13 +153,16 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
     }
 
     private KeySpaceResponse read(KeySpaceRequest.Builder request) {
-        KeySpaceResponse response =
-                Payloads.parse(
-                        KeySpaceResponse.parser(),
-                        cluster.read(
-                                namespace,
-                                request.build().toByteString(),
-                                KvProxy.userOf(user.identity())));
+        return parse(
+                cluster.read(
+                        namespace,
+                        request.build().toByteString(),
+                        KvProxy.userOf(user.identity())));
+    }
+
+    @CanIgnoreReturnValue
+    private static KeySpaceResponse parse(ByteString payload) {
+        KeySpaceResponse response = Payloads.parse(KeySpaceResponse.parser(), payload);
         if (response.hasError()) {
             throw new InvalidRequestException(response.getError().getMessage());
         }

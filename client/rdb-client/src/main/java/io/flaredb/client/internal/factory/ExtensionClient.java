@@ -44,7 +44,19 @@ public record ExtensionClient(AdminCalls calls) {
 
     /** Applies a write at most once, and returns the payload of the response. */
     public ByteString write(Namespace namespace, ByteString payload) {
-        KvSender kv = calls.backend().kv();
+        return write(calls.backend().kv(), namespace, payload);
+    }
+
+    /**
+     * Like {@link #write(Namespace, ByteString)}, for a node that names the user on whose behalf it
+     * writes. Each call starts a session, because users must not share one.
+     */
+    public ByteString write(Namespace namespace, ByteString payload, RegionContext user) {
+        KvSender kv = new ContextSender(() -> user, calls.backend().kvWithOwnSessions());
+        return write(kv, namespace, payload);
+    }
+
+    private ByteString write(KvSender kv, Namespace namespace, ByteString payload) {
         return calls.change(deadline ->
                         kv.write(
                                 KvMethod.EXTENSION_WRITE,
