@@ -4,8 +4,10 @@ import io.flaredb.client.UnavailableException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InterruptedIOException;
 import software.amazon.awssdk.core.ResponseInputStream;
 import software.amazon.awssdk.core.exception.SdkException;
+import software.amazon.awssdk.retries.api.BackoffStrategy;
 import software.amazon.awssdk.services.s3.model.GetObjectResponse;
 
 /**
@@ -13,22 +15,21 @@ import software.amazon.awssdk.services.s3.model.GetObjectResponse;
  * until a response begins, and servers close a connection whose reader pauses. Not thread-safe.
  */
 final class ResumingDownload extends InputStream {
-    /** The number of consecutive connections that may fail without delivering a byte. */
-    private static final int MAX_ATTEMPTS = 5;
-
     /** Requests the object from an offset to its end. */
     interface Source {
         ResponseInputStream<GetObjectResponse> from(long offset) throws IOException;
     }
 
     private final String url;
+    private final BackoffStrategy backoff;
     private final Source source;
     private final long sizeBytes;
     private ResponseInputStream<GetObjectResponse> body;
     private long offset;
 
-    ResumingDownload(String url, Source source) throws IOException {
+    ResumingDownload(String url, BackoffStrategy backoff, Source source) throws IOException {
         this.url = url;
+        this.backoff = backoff;
         this.source = source;
         this.body = source.from(0);
         Long length = body.response().contentLength();
@@ -55,13 +56,24 @@ final class ResumingDownload extends InputStream {
                 offset += Math.max(count, 0);
                 return count;
             } catch (IOException | SdkException e) {
-                if (attempt == MAX_ATTEMPTS) {
+                if (attempt > RetryRules.DEFAULT_ATTEMPTS) {
                     throw new UnavailableException(
                             "cannot read %s: %s".formatted(url, e.getMessage()), e);
                 }
                 body.abort();
+                waitBefore(attempt);
                 body = source.from(offset);
             }
+        }
+    }
+
+    /** The first attempt to continue has no delay. */
+    private void waitBefore(int attempt) throws InterruptedIOException {
+        try {
+            Thread.sleep(backoff.computeDelay(attempt));
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+            throw new InterruptedIOException("interrupted while reading " + url);
         }
     }
 

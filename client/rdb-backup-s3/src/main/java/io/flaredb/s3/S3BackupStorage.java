@@ -10,11 +10,9 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.NoSuchFileException;
-import java.security.cert.CertPathBuilderException;
 import java.util.Arrays;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.core.ResponseInputStream;
@@ -41,9 +39,6 @@ import software.amazon.awssdk.utils.Md5Utils;
  * RequestRejectedException} for other errors, such as a missing bucket.
  */
 public final class S3BackupStorage implements BackupStorage, AutoCloseable {
-    private static final Set<String> CREDENTIAL_ERRORS =
-            Set.of("InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken");
-
     private final S3Client client;
     private final boolean ownsClient;
     private final S3Prefix prefix;
@@ -61,7 +56,8 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
      *
      * @param url {@code s3://BUCKET/PREFIX}
      * @throws io.flaredb.client.InvalidRequestException if the URL is malformed
-     * @throws AccessDeniedException if there are no credentials
+     * @throws AccessDeniedException if there are no credentials, or STS denies the role
+     * @throws UnavailableException if STS still fails after the retries
      * @throws RequestRejectedException if there is no region, or a setting is invalid
      */
     public static S3BackupStorage open(String url) {
@@ -72,6 +68,7 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     /**
      * Returns a location that uses the application's client, and never closes it. For a server
      * other than Amazon S3, set the client's request checksum calculation to {@code WHEN_REQUIRED}.
+     * The client's retry strategy determines the attempts and the backoff.
      *
      * @throws io.flaredb.client.InvalidRequestException if the URL is malformed
      */
@@ -101,7 +98,8 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     private ListObjectsV2Response listPage(@Nullable String token) {
         try {
             return client.listObjectsV2(request ->
-                    request.bucket(prefix.bucket())
+                    request.overrideConfiguration(RetryRules.FOR_REQUEST)
+                            .bucket(prefix.bucket())
                             .prefix(prefix.key(""))
                             .delimiter("/")
                             .continuationToken(token));
@@ -121,14 +119,15 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
 
     @Override
     public InputStream read(String name) throws IOException {
-        return new ResumingDownload(urlOf(name), offset -> get(name, offset));
+        return new ResumingDownload(urlOf(name), RetryRules.BACKOFF, offset -> get(name, offset));
     }
 
     private ResponseInputStream<GetObjectResponse> get(String name, long offset)
             throws NoSuchFileException {
         try {
             return client.getObject(request ->
-                    request.bucket(prefix.bucket())
+                    request.overrideConfiguration(RetryRules.FOR_REQUEST)
+                            .bucket(prefix.bucket())
                             .key(prefix.key(name))
                             .range(offset == 0 ? null : "bytes=" + offset + "-"));
         } catch (NoSuchKeyException e) {
@@ -151,27 +150,45 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
         }
     }
 
+    /**
+     * An attempt that seemed to fail may have created the object, so the rejection of a retry
+     * proves nothing. The stored content then decides.
+     */
     @Override
     public void create(String name, byte[] content) throws IOException {
         try {
             put(name, content, "*");
         } catch (SdkException e) {
-            if (!(e instanceof S3Exception rejected && rejected.statusCode() == 412)) {
-                throw failure("write " + urlOf(name), e);
+            FlareDbException failure = failure("write " + urlOf(name), e);
+            boolean exists = e instanceof S3Exception rejected && rejected.statusCode() == 412;
+            boolean retried = Objects.requireNonNullElse(e.numAttempts(), 1) > 1;
+            if (failure instanceof UnavailableException || !(exists || retried)) {
+                throw failure;
             }
-            // An earlier attempt, whose response was lost, may have created the object.
-            try (InputStream existing = read(name)) {
-                if (!Arrays.equals(existing.readNBytes(content.length + 1), content)) {
-                    throw new FileAlreadyExistsException(urlOf(name));
-                }
+            byte[] stored;
+            try (InputStream in = read(name)) {
+                stored = in.readNBytes(content.length + 1);
+            } catch (NoSuchFileException absent) {
+                throw exists ? unconfirmed(name, "it exists, but cannot be read", absent) : failure;
+            } catch (FlareDbException unreadable) {
+                throw unconfirmed(name, unreadable.getMessage(), unreadable);
+            }
+            if (!Arrays.equals(stored, content)) {
+                throw new FileAlreadyExistsException(urlOf(name));
             }
         }
+    }
+
+    private UnavailableException unconfirmed(String name, String reason, Exception cause) {
+        return new UnavailableException(
+                "cannot confirm the write of " + urlOf(name) + ": " + reason, cause);
     }
 
     private void put(String name, byte[] content, @Nullable String ifNoneMatch) {
         client.putObject(
                 request ->
-                        request.bucket(prefix.bucket())
+                        request.overrideConfiguration(RetryRules.FOR_REQUEST)
+                                .bucket(prefix.bucket())
                                 .key(prefix.key(name))
                                 .ifNoneMatch(ifNoneMatch)
                                 .contentMD5(Md5Utils.md5AsBase64(content)),
@@ -184,7 +201,10 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     @Override
     public void delete(String name) {
         try {
-            client.deleteObject(request -> request.bucket(prefix.bucket()).key(prefix.key(name)));
+            client.deleteObject(request ->
+                    request.overrideConfiguration(RetryRules.FOR_REQUEST)
+                            .bucket(prefix.bucket())
+                            .key(prefix.key(name)));
         } catch (SdkException e) {
             throw failure("delete " + urlOf(name), e);
         }
@@ -216,50 +236,6 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     }
 
     private FlareDbException failure(String action, SdkException cause) {
-        String failed = "cannot " + action + ": ";
-        if (!(cause instanceof S3Exception error)) {
-            String server =
-                    client.serviceClientConfiguration()
-                            .endpointOverride()
-                            .map(Object::toString)
-                            .orElse("S3");
-            // Guava's Throwables is not available beside the shaded client.
-            String remedy =
-                    Stream.<Throwable>iterate(cause, Objects::nonNull, Throwable::getCause)
-                                    .anyMatch(CertPathBuilderException.class::isInstance)
-                            ? "; set AWS_CA_BUNDLE to the certificate of the server's CA"
-                            : "";
-            return new UnavailableException(
-                    failed + "the request to " + server + " failed: " + cause.getMessage() + remedy,
-                    cause);
-        }
-        int status = error.statusCode();
-        String code = Objects.requireNonNullElse(error.awsErrorDetails().errorCode(), "");
-        if (code.equals("NoSuchBucket")) {
-            return new RequestRejectedException(
-                    failed + "the bucket " + prefix.bucket() + " does not exist; create it", cause);
-        }
-        if (CREDENTIAL_ERRORS.contains(code)) {
-            return new AccessDeniedException(
-                    AccessDeniedException.Reason.UNAUTHENTICATED,
-                    failed
-                            + "the server rejected the credentials (%s); check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile"
-                                    .formatted(code),
-                    cause);
-        }
-        String response =
-                ("HTTP " + status + " " + code).strip()
-                        + Optional.ofNullable(error.awsErrorDetails().errorMessage())
-                                .map(message -> ": " + message)
-                                .orElse("");
-        if (status == 401 || status == 403) {
-            return new AccessDeniedException(
-                    AccessDeniedException.Reason.PERMISSION_DENIED,
-                    failed + "access is denied (" + response + "); check the bucket's permissions",
-                    cause);
-        }
-        return status >= 500 || error.isThrottlingException()
-                ? new UnavailableException(failed + response, cause)
-                : new RequestRejectedException(failed + response, cause);
+        return S3Errors.ofS3(action, prefix.bucket(), client.serviceClientConfiguration(), cause);
     }
 }

@@ -1,30 +1,19 @@
 package io.flaredb.s3;
 
-import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
-import java.io.FileInputStream;
-import java.io.IOException;
-import java.io.InputStream;
 import java.net.URI;
-import java.security.GeneralSecurityException;
-import java.security.KeyStore;
-import java.security.cert.Certificate;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.Optional;
-import javax.net.ssl.TrustManager;
-import javax.net.ssl.TrustManagerFactory;
+import java.util.regex.Pattern;
+import org.apache.hc.client5.http.impl.auth.SystemDefaultCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
-import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
-import software.amazon.awssdk.core.SdkSystemSetting;
+import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
 import software.amazon.awssdk.core.checksums.ResponseChecksumValidation;
 import software.amazon.awssdk.core.exception.SdkException;
-import software.amazon.awssdk.http.urlconnection.UrlConnectionHttpClient;
-import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
+import software.amazon.awssdk.http.apache5.Apache5HttpClient;
+import software.amazon.awssdk.http.apache5.ProxyConfiguration;
 import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.regions.providers.AwsProfileRegionProvider;
 import software.amazon.awssdk.regions.providers.AwsRegionProviderChain;
@@ -32,85 +21,120 @@ import software.amazon.awssdk.regions.providers.DefaultAwsRegionProviderChain;
 import software.amazon.awssdk.regions.providers.SystemSettingsRegionProvider;
 import software.amazon.awssdk.retries.api.RetryStrategy;
 import software.amazon.awssdk.services.s3.S3Client;
-import software.amazon.awssdk.services.s3.S3ClientBuilder;
+import software.amazon.awssdk.services.sts.StsClient;
 
 /** Creates an S3 client from the AWS SDK's standard environment variables and profiles. */
 final class S3ClientFactory {
-    /** With the SDK's backoff, the attempts span about half a minute. */
-    private static final int DEFAULT_ATTEMPTS = 10;
-
     /** Ends an upload that the server has stopped reading. Sockets have no write timeout. */
     private static final Duration ATTEMPT_TIMEOUT = Duration.ofMinutes(5);
+
+    /** A restore keeps a download open for each backup of a chain. The SDK's limit is 50. */
+    private static final int MAX_CONNECTIONS = 1_000;
+
+    /** Amazon names load balancers and virtual machines in the same domain, but without "s3". */
+    private static final Pattern AMAZON_S3_HOST =
+            Pattern.compile(
+                    "(?i)(.+\\.)?s3[\\w-]*\\.(?!.*\\belb\\.)(.+\\.)?(amazonaws\\.com(\\.cn)?|api\\.aws)\\.?");
+
+    private final AwsSettings settings = AwsSettings.load();
+    private final Apache5HttpClient.Builder http = httpClient(settings);
+    private final Optional<URI> endpoint = customEndpoint(http);
+    private final Region region = region(endpoint.isPresent());
 
     private S3ClientFactory() {}
 
     static S3Client fromEnvironment() {
         try {
-            boolean customEndpoint = hasCustomEndpoint();
-            RetryStrategy retries =
-                    AwsRetryStrategy.standardRetryStrategy().toBuilder()
-                            .maxAttempts(
-                                    SdkSystemSetting.AWS_MAX_ATTEMPTS
-                                            .getIntegerValue()
-                                            .orElse(DEFAULT_ATTEMPTS))
-                            .build();
-            return builder()
-                    .region(region(customEndpoint))
-                    .credentialsProvider(credentials())
-                    .forcePathStyle(customEndpoint)
-                    // Many other servers reject the SDK's trailing checksums and chunk signatures.
-                    .requestChecksumCalculation(RequestChecksumCalculation.WHEN_REQUIRED)
-                    .responseChecksumValidation(ResponseChecksumValidation.WHEN_REQUIRED)
-                    .serviceConfiguration(s3 -> s3.chunkedEncodingEnabled(false))
-                    .overrideConfiguration(config ->
-                            config.retryStrategy(retries).apiCallAttemptTimeout(ATTEMPT_TIMEOUT))
-                    .build();
+            return new S3ClientFactory().s3Client();
         } catch (FlareDbException e) {
             throw e;
         } catch (RuntimeException e) { // the SDK has no common type for invalid settings
-            throw new RequestRejectedException(
-                    "the S3 settings are invalid; check AWS_ENDPOINT_URL, which must start with http:// or https://, and the other AWS_ variables: "
-                            + e.getMessage(),
-                    e);
+            throw invalidSettings(e);
         }
     }
 
-    private static S3ClientBuilder builder() {
-        UrlConnectionHttpClient.Builder http = UrlConnectionHttpClient.builder();
-        String caBundle =
-                System.getenv("AWS_CA_BUNDLE"); // the Java SDK ignores this standard variable
-        if (caBundle != null && !caBundle.isEmpty()) {
-            http.tlsTrustManagersProvider(() -> trustManagers(caBundle));
-        }
-        return S3Client.builder().httpClientBuilder(http);
+    /** Omits the cause, whose message can contain a URL with a password. */
+    private static RequestRejectedException invalidSettings(RuntimeException cause) {
+        return new RequestRejectedException(
+                "the S3 settings are invalid; check AWS_ENDPOINT_URL, which must start with http:// or https://, and the other AWS_ variables: "
+                        + S3Errors.withoutUserInfo(String.valueOf(cause.getMessage())));
     }
 
-    private static TrustManager[] trustManagers(String caBundle) {
-        try (InputStream in = new FileInputStream(caBundle)) {
-            KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
-            trusted.load(null, null);
-            for (Certificate ca :
-                    CertificateFactory.getInstance("X.509").generateCertificates(in)) {
-                trusted.setCertificateEntry("ca-" + trusted.size(), ca);
-            }
-            if (trusted.size() == 0) {
-                throw new CertificateException("it is empty");
-            }
-            TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
-            factory.init(trusted);
-            return factory.getTrustManagers();
-        } catch (IOException | GeneralSecurityException e) {
-            throw new RequestRejectedException(
-                    "AWS_CA_BUNDLE is \"%s\"; it must be a file of PEM certificates: %s"
-                            .formatted(caBundle, e.getMessage()),
-                    e);
+    private S3Client s3Client() {
+        AwsCredentialsProvider credentials =
+                new CredentialsSelector(settings, this::stsClient).select();
+        RetryStrategy retries = RetryRules.strategy(settings, !CredentialsSelector.hasAccessKey());
+        return S3Client.builder()
+                .httpClientBuilder(http)
+                .region(region)
+                .credentialsProvider(credentials)
+                .forcePathStyle(endpoint.isPresent())
+                // Many other servers reject the SDK's trailing checksums and chunk signatures.
+                .requestChecksumCalculation(RequestChecksumCalculation.WHEN_REQUIRED)
+                .responseChecksumValidation(ResponseChecksumValidation.WHEN_REQUIRED)
+                .serviceConfiguration(s3 ->
+                        s3.chunkedEncodingEnabled(false)
+                                // An error response that arrives during the body can be lost.
+                                .expectContinueThresholdInBytes(0L))
+                .overrideConfiguration(config ->
+                        config.retryStrategy(retries).apiCallAttemptTimeout(ATTEMPT_TIMEOUT))
+                .build();
+    }
+
+    /**
+     * Never defaults to Amazon's STS for another S3 server, whose tokens Amazon must not receive.
+     * That server is no safe default either, because the token may be valid at Amazon.
+     */
+    private StsClient stsClient(AwsCredentialsProvider credentials) {
+        StsClient sts;
+        try {
+            sts =
+                    StsClient.builder()
+                            .httpClientBuilder(http)
+                            .region(region)
+                            .credentialsProvider(credentials)
+                            .overrideConfiguration(config ->
+                                    config.retryStrategy(RetryRules.strategy(settings, false)))
+                            .build();
+        } catch (RuntimeException e) {
+            throw invalidSettings(e);
         }
+        if (sts.serviceClientConfiguration().endpointOverride().isEmpty()
+                && !endpoint.map(S3ClientFactory::isAmazonS3).orElse(true)) {
+            sts.close();
+            throw new RequestRejectedException(
+                    "a role is configured and the S3 server is not Amazon's, but STS has no endpoint; set AWS_ENDPOINT_URL_STS to the server that issues the role's credentials");
+        }
+        return sts;
+    }
+
+    static boolean isAmazonS3(URI endpoint) {
+        return endpoint.getHost() != null && AMAZON_S3_HOST.matcher(endpoint.getHost()).matches();
+    }
+
+    /** The client based on {@code URLConnection} would lose a response that precedes the body. */
+    private static Apache5HttpClient.Builder httpClient(AwsSettings settings) {
+        Apache5HttpClient.Builder http =
+                Apache5HttpClient.builder()
+                        .maxConnections(MAX_CONNECTIONS)
+                        .proxyConfiguration(
+                                ProxyConfiguration.builder()
+                                        .useEnvironmentVariableValues(false)
+                                        .useSystemPropertyValues(false)
+                                        .build())
+                        .httpRoutePlanner(new ProxyRoutePlanner(System.getenv()))
+                        .credentialsProvider(new SystemDefaultCredentialsProvider());
+        CaBundle.of(settings)
+                .map(CaBundle::trustManagers)
+                .ifPresent(managers -> http.tlsTrustManagersProvider(() -> managers));
+        return http;
     }
 
     /** Only a finished client reveals the endpoint that the variables and the profile select. */
-    private static boolean hasCustomEndpoint() {
+    private static Optional<URI> customEndpoint(Apache5HttpClient.Builder http) {
         try (S3Client probe =
-                builder()
+                S3Client.builder()
+                        .httpClientBuilder(http)
                         .region(Region.US_EAST_1)
                         .credentialsProvider(AnonymousCredentialsProvider.create())
                         .build()) {
@@ -118,7 +142,7 @@ final class S3ClientFactory {
             if (endpoint.isPresent() && endpoint.get().getAuthority() == null) {
                 throw new IllegalArgumentException("the endpoint is " + endpoint.get());
             }
-            return endpoint.isPresent();
+            return endpoint;
         }
     }
 
@@ -135,27 +159,6 @@ final class S3ClientFactory {
         } catch (SdkException e) {
             throw new RequestRejectedException(
                     "no S3 region is configured; set AWS_REGION, or AWS_ENDPOINT_URL for a server other than Amazon S3",
-                    e);
-        }
-    }
-
-    private static DefaultCredentialsProvider credentials() {
-        DefaultCredentialsProvider provider = DefaultCredentialsProvider.builder().build();
-        try {
-            provider.resolveCredentials();
-            return provider;
-        } catch (SdkException e) {
-            provider.close();
-            // The SDK's long message explains why a role or a profile has failed.
-            boolean hasSource =
-                    SdkSystemSetting.AWS_ROLE_ARN.getStringValue().isPresent()
-                            || !ProfileFileSystemSetting.AWS_PROFILE
-                                    .getStringValueOrThrow()
-                                    .equals("default");
-            throw new AccessDeniedException(
-                    AccessDeniedException.Reason.UNAUTHENTICATED,
-                    "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
-                            + (hasSource ? ": " + e.getMessage() : ""),
                     e);
         }
     }

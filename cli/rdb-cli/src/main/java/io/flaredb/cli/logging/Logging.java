@@ -29,7 +29,12 @@ public final class Logging {
                     "io.grpc.netty.shaded.io.grpc.netty.NettyServerHandler",
                     // Warns about each failed name lookup, although the caller reports the unknown
                     // host.
-                    "io.grpc.internal.ManagedChannelImpl");
+                    "io.grpc.internal.ManagedChannelImpl",
+                    // Warns about cookies and authentication schemes that S3 does not need.
+                    "org.apache.hc");
+
+    /** Quotes a proxy's URL, with its password, if the AWS SDK cannot parse it. */
+    private static final String SDK_PROXY_PARSER = "software.amazon.awssdk.utils.internal.proxy";
 
     private Logging() {}
 
@@ -65,6 +70,7 @@ public final class Logging {
         context.getLogger("io.flaredb").setLevel(threshold);
         DEBUG_ONLY.forEach(
                 name -> context.getLogger(name).setLevel(debug ? Level.WARN : Level.OFF));
+        context.getLogger(SDK_PROXY_PARSER).setLevel(Level.OFF);
         appender.setName(APPENDER);
         appender.setContext(context);
         root.detachAppender(APPENDER);
