@@ -5,16 +5,8 @@
 # are no images, cgroups or seccomp profiles, Secrets are read once, and a failed container does not
 # restart. A hosts file replaces the cluster's DNS and the client Service's proxy.
 #
-# The caller sets work, server, token and namespace, and creates the bridge "pods" at 10.88.0.1/24.
+# The caller sources control-plane.sh first.
 # shellcheck shell=bash disable=SC2154
-
-# api METHOD PATH [BODY] calls the core API. It starts ten times faster than kubectl.
-api() {
-    local type=application/json
-    [ "$1" != PATCH ] || type=application/merge-patch+json
-    curl --silent --fail --cacert "$work/apiserver.crt" --header "Authorization: Bearer $token" \
-        --header "Content-Type: $type" --request "$1" ${3:+--data "$3"} "$server/api/v1/$2"
-}
 
 # Writes the environment, the command line and the volumes of the pod in directory $1.
 prepare_pod() {
@@ -42,7 +34,11 @@ prepare_pod() {
     fs_group=$(jq .spec.securityContext.fsGroup "$dir/pod.json")
     while read -r name kind source; do
         case $kind in
-            emptyDir) mkdir -m 1777 "$dir/volume-$name" ;;
+            emptyDir)
+                mkdir -m 1777 "$dir/volume-$name"
+                # A kubelet evicts a pod that exceeds the limit. Here, the write fails.
+                [ -z "$source" ] || mount -t tmpfs -o "size=${source%i}" limited "$dir/volume-$name"
+                ;;
             secret)
                 mkdir "$dir/volume-$name"
                 api GET "namespaces/$namespace/secrets/$source" | jq -r '.data | to_entries[] | "\(.key) \(.value)"' |
@@ -56,7 +52,7 @@ prepare_pod() {
                 ;;
         esac
     done < <(jq -r '.spec.volumes[] | (del(.name) | to_entries[0]) as $source
-        | "\(.name) \($source.key) \($source.value | .secretName // .claimName // "")"' "$dir/pod.json")
+        | "\(.name) \($source.key) \($source.value | .secretName // .claimName // .sizeLimit // "")"' "$dir/pod.json")
 }
 
 # Becomes the container of the pod in directory $1, at IP address $2. Runs in new mount and network namespaces.

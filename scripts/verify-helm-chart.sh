@@ -34,77 +34,9 @@ if [ $$ != 1 ]; then
 fi
 
 cd "$(dirname "$(readlink -f "$0")")/.."
-work=$1 server=https://127.0.0.1:6443 token=$(openssl rand -hex 16) namespace=databases
-chart=deploy/helm/flaredb
+work=$1 chart=deploy/helm/flaredb large_etcd=http://10.88.0.1:12379
+. scripts/control-plane.sh
 . scripts/pod-runner.sh
-
-# Repeats a command until it succeeds.
-await() {
-    local deadline=$((SECONDS + 240))
-    until "$@" >"$work/await.log" 2>&1; do
-        [ $SECONDS -lt $deadline ] || fail "timed out: $*"
-        sleep 1
-    done
-}
-
-# expect PATTERN COMMAND... fails unless the command succeeds and prints the pattern.
-expect() {
-    local pattern=$1 output
-    shift
-    output=$("$@") && [[ $output =~ $pattern ]] || fail "expected '$pattern' from '$*', but got: $output"
-    echo "$output"
-}
-
-# rejects PATTERN COMMAND... fails unless the command fails and prints the pattern.
-rejects() {
-    local pattern=$1 output
-    shift
-    ! output=$("$@" 2>&1) && [[ $output =~ $pattern ]] || fail "expected the error '$pattern' from '$*', but got: $output"
-}
-
-start_control_plane() {
-    ip link set lo up
-    ip link add pods address 02:00:00:00:00:01 type bridge
-    ip address add 10.88.0.1/24 dev pods
-    ip link set pods up
-    openssl genrsa -out "$work/signing.key" 2048 2>/dev/null
-    echo "$token,admin,1,system:masters" >"$work/tokens.csv"
-    etcd --data-dir "$work/etcd" --listen-peer-urls http://127.0.0.1:2380 --listen-client-urls http://127.0.0.1:2379 \
-        --advertise-client-urls http://127.0.0.1:2379 >"$work/etcd.log" 2>&1 &
-    kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 10.88.0.1 \
-        --cert-dir "$work" --token-auth-file "$work/tokens.csv" --service-cluster-ip-range 10.0.0.0/24 \
-        --service-account-key-file "$work/signing.key" --service-account-signing-key-file "$work/signing.key" \
-        --service-account-issuer https://kubernetes.invalid --disable-admission-plugins TaintNodesByCondition \
-        --feature-gates PodTopologyLabelsAdmission=true >"$work/apiserver.log" 2>&1 &
-    await test -s "$work/apiserver.crt"
-    export KUBECONFIG=$work/kubeconfig
-    {
-        kubectl config set-cluster test --server $server --certificate-authority "$work/apiserver.crt"
-        kubectl config set-credentials admin --token "$token"
-        kubectl config set-context test --cluster test --user admin --namespace $namespace
-        kubectl config use-context test
-    } >/dev/null
-    await kubectl get --raw /readyz
-    local options=(--kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0)
-    # The node lifecycle controller would evict the pods of machines that send no heartbeats.
-    kube-controller-manager "${options[@]}" --controllers '*,-node-lifecycle-controller' >"$work/controllers.log" 2>&1 &
-    kube-scheduler "${options[@]}" >"$work/scheduler.log" 2>&1 &
-
-    kubectl create namespace $namespace
-    kubectl label namespace $namespace pod-security.kubernetes.io/{enforce,warn}=restricted
-    # Most machines are in zone a, so that the pods do not reach all zones by chance.
-    local machine
-    for machine in a{1..8} b1 c1; do
-        api POST nodes "$(jq -n --arg name "$machine" '{
-            metadata: {$name, labels: {"kubernetes.io/hostname": $name, "topology.kubernetes.io/zone": $name[:1]}},
-            status: {capacity: {cpu: "64", memory: "256Gi", pods: "100"}}}')" >/dev/null
-        api POST persistentvolumes "$(jq -n --arg name "$machine" '{metadata: {$name}, spec: {
-            capacity: {storage: "20Gi"}, accessModes: ["ReadWriteOnce"], hostPath: {path: "/unused"}}}')" >/dev/null
-    done
-    api POST namespaces/$namespace/persistentvolumeclaims '{"metadata": {"name": "backups"},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "20Gi"}}}}' >/dev/null
-    run_pods >"$work/runner.log" 2>&1 &
-}
 
 start_s3() {
     local key=verify secret
@@ -119,6 +51,15 @@ start_s3() {
     kubectl create secret generic s3 --from-literal AWS_ACCESS_KEY_ID=$key --from-literal "AWS_SECRET_ACCESS_KEY=$secret" \
         --from-literal AWS_REGION=us-east-1 --from-literal AWS_ENDPOINT_URL=https://10.88.0.1:8443
     kubectl create secret generic s3-ca --from-file "ca.crt=$work/s3.crt"
+}
+
+# Starts an etcd whose database has 300 MB. Most of it is history, which keeps the import short.
+start_large_etcd() {
+    etcd --data-dir "$work/source" --listen-peer-urls http://127.0.0.1:12380 --listen-client-urls $large_etcd \
+        --advertise-client-urls $large_etcd >"$work/source.log" 2>&1 &
+    await etcdctl --endpoints $large_etcd endpoint health
+    openssl rand -hex -out "$work/value" 600000
+    for _ in {1..250}; do etcdctl --endpoints $large_etcd put large <"$work/value" >/dev/null; done
 }
 
 # deploy install|upgrade RELEASE OPTION... validates the objects strictly, deploys them and waits for the pods.
@@ -163,11 +104,6 @@ back_up() {
     backup=$(head -n 1 "$work/pod-$1"-*.log)
 }
 
-evict() {
-    kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename - \
-        <<<"{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\", \"metadata\": {\"name\": \"$1\"}}"
-}
-
 uninstall() {
     helm uninstall "$release"
     await test_no_pods
@@ -189,7 +125,8 @@ rejects "release name" helm template 1.db $chart
     fail "the backup pod, and no other, must get backup.s3.serviceAccount"
 
 step "install"
-start_control_plane
+start_control_plane PodTopologyLabelsAdmission=true
+run_pods >"$work/runner.log" 2>&1 &
 cp "$(command -v etcdctl)" "$work/image"
 deploy/helm/create-secrets.sh $namespace db "$work/certs"
 rejects "has no ca.crt" deploy/helm/create-secrets.sh $namespace db "$work/other"
@@ -200,6 +137,10 @@ expect "initialized cluster" cat "$work"/pod-db-init-*.log
 status=$(admin flaredb status)
 echo "$status"
 [[ $status = *zone=a* && $status = *zone=b* && $status = *zone=c* ]] || fail "the stores are not in three zones"
+
+step "import a large etcd database"
+start_large_etcd
+expect "imported and verified revision 251" admin flaredb etcd import --from $large_etcd --key-space large
 
 step "write, and back up to a volume"
 admin flaredb raw put greeting hello --timeout 1m

@@ -22,7 +22,8 @@ storage:
   size: 20Gi
   # Empty selects the default storage class.
   className: ""
-# RollingUpdate, or OnDelete to restart the pods by hand.
+# RollingUpdate, or OnDelete to restart the pods by hand. RollingUpdate installs cluster-wide admission
+# policies that protect the quorum. Before Kubernetes 1.30, which lacks them, the chart uses OnDelete.
 updateStrategy: RollingUpdate
 
 # If true, a pod stays pending rather than making the zones uneven, and does not run on a machine

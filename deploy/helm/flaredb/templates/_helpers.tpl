@@ -24,6 +24,33 @@ app.kubernetes.io/component: {{ last . }}
 {{- end -}}
 {{- end }}
 
+{{/* Not empty if the release has rollout-policies.yaml. Admission policies are stable since Kubernetes 1.30. */}}
+{{- define "flaredb.hasRolloutPolicies" -}}
+{{- if and (eq .Values.updateStrategy "RollingUpdate") (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/* The cluster-wide name of a policy and its binding. The argument is (list $ KIND). */}}
+{{- define "flaredb.rolloutPolicy" -}}
+flaredb.{{ (first .).Release.Namespace }}.{{ (first .).Release.Name }}.{{ lower (last .) }}
+{{- end }}
+
+{{/*
+RollingUpdate, unless no policy would keep it from stopping a second node. Helm creates the policies after it has
+changed the StatefulSet, so the upgrade that adds them must not start a rolling update while a pod is down.
+*/}}
+{{- define "flaredb.updateStrategy" -}}
+{{- $isSafe := include "flaredb.hasRolloutPolicies" . -}}
+{{- if and $isSafe .Release.IsUpgrade -}}
+{{- $name := include "flaredb.rolloutPolicy" (list . "StatefulSet") -}}
+{{- $binding := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" $name -}}
+{{- $budget := lookup "policy/v1" "PodDisruptionBudget" .Release.Namespace .Release.Name -}}
+{{- $isSafe = or $binding (dig "status" "disruptionsAllowed" 1 $budget) -}}
+{{- end -}}
+{{ if $isSafe }}RollingUpdate{{ else }}OnDelete{{ end }}
+{{- end }}
+
 {{/* The directory or the S3 URL under which backups are stored, or nothing. */}}
 {{- define "flaredb.backups" -}}
 {{- with .Values.backup -}}
@@ -146,9 +173,9 @@ volumes:
     secret:
       secretName: {{ .chart.Values.tls.rootSecret | default (printf "%s-root" .chart.Release.Name) | quote }}
       defaultMode: 0440
+  {{- /* No size limit: `flaredb etcd import` keeps a snapshot here, to check all of it before the first write. */}}
   - name: tmp
-    emptyDir:
-      sizeLimit: 256Mi
+    emptyDir: {}
   {{- if and $destination $backup.volumeClaim }}
   - name: backups
     persistentVolumeClaim:

@@ -7,11 +7,17 @@ metadata:
 spec:
   serviceName: {{ include "flaredb.name" . }}
   replicas: {{ .Values.nodes }}
-  # No node is ready before a majority runs, so the pods must start together. Updates still restart
-  # one pod at a time.
+  # No node is ready before a majority runs, so the pods must start together. rollout-policies.yaml
+  # keeps an update from stopping a second pod.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: {{ .Values.updateStrategy }}
+    {{- $strategy := include "flaredb.updateStrategy" . }}
+    type: {{ $strategy }}
+    {{- if eq $strategy "RollingUpdate" }}
+    # Without a partition, a pod that is deleted ahead of its turn returns with the previous values.
+    rollingUpdate:
+      partition: 0
+    {{- end }}
   minReadySeconds: 15
   selector:
     matchLabels: {{- $labels | nindent 6 }}
@@ -116,9 +122,9 @@ spec:
           secret:
             secretName: {{ .Values.tls.nodeSecret | default (printf "%s-node" .Release.Name) | quote }}
             defaultMode: 0440
+        # No size limit: a command such as `flaredb etcd import` could exceed it, which would evict the node.
         - name: tmp
-          emptyDir:
-            sizeLimit: 256Mi
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
