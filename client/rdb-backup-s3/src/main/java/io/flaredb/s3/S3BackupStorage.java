@@ -170,12 +170,14 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
                 stored = in.readNBytes(content.length + 1);
             } catch (NoSuchFileException absent) {
                 throw exists ? unconfirmed(name, "it exists, but cannot be read", absent) : failure;
-            } catch (FlareDbException unreadable) {
-                throw unconfirmed(name, unreadable.getMessage(), unreadable);
+            } catch (IOException | FlareDbException unreadable) {
+                throw unconfirmed(name, String.valueOf(unreadable.getMessage()), unreadable);
             }
             if (!Arrays.equals(stored, content)) {
                 throw new FileAlreadyExistsException(urlOf(name));
             }
+        } catch (AccessDeniedException e) { // STS has denied a renewal, perhaps between attempts
+            throw unconfirmed(name, e.getMessage(), e);
         }
     }
 

@@ -6,14 +6,12 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.regex.Pattern;
-import org.apache.hc.client5.http.impl.auth.SystemDefaultCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
 import software.amazon.awssdk.core.checksums.ResponseChecksumValidation;
 import software.amazon.awssdk.core.exception.SdkException;
-import software.amazon.awssdk.http.apache5.Apache5HttpClient;
-import software.amazon.awssdk.http.apache5.ProxyConfiguration;
+import software.amazon.awssdk.http.SdkHttpClient;
 import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.regions.providers.AwsProfileRegionProvider;
 import software.amazon.awssdk.regions.providers.AwsRegionProviderChain;
@@ -28,16 +26,13 @@ final class S3ClientFactory {
     /** Ends an upload that the server has stopped reading. Sockets have no write timeout. */
     private static final Duration ATTEMPT_TIMEOUT = Duration.ofMinutes(5);
 
-    /** A restore keeps a download open for each backup of a chain. The SDK's limit is 50. */
-    private static final int MAX_CONNECTIONS = 1_000;
-
     /** Amazon names load balancers and virtual machines in the same domain, but without "s3". */
     private static final Pattern AMAZON_S3_HOST =
             Pattern.compile(
                     "(?i)(.+\\.)?s3[\\w-]*\\.(?!.*\\belb\\.)(.+\\.)?(amazonaws\\.com(\\.cn)?|api\\.aws)\\.?");
 
     private final AwsSettings settings = AwsSettings.load();
-    private final Apache5HttpClient.Builder http = httpClient(settings);
+    private final SdkHttpClient http = SharedHttpClients.of(settings);
     private final Optional<URI> endpoint = customEndpoint(http);
     private final Region region = region(endpoint.isPresent());
 
@@ -65,7 +60,7 @@ final class S3ClientFactory {
                 new CredentialsSelector(settings, this::stsClient).select();
         RetryStrategy retries = RetryRules.strategy(settings, !CredentialsSelector.hasAccessKey());
         return S3Client.builder()
-                .httpClientBuilder(http)
+                .httpClient(http)
                 .region(region)
                 .credentialsProvider(credentials)
                 .forcePathStyle(endpoint.isPresent())
@@ -90,7 +85,7 @@ final class S3ClientFactory {
         try {
             sts =
                     StsClient.builder()
-                            .httpClientBuilder(http)
+                            .httpClient(http)
                             .region(region)
                             .credentialsProvider(credentials)
                             .overrideConfiguration(config ->
@@ -112,29 +107,11 @@ final class S3ClientFactory {
         return endpoint.getHost() != null && AMAZON_S3_HOST.matcher(endpoint.getHost()).matches();
     }
 
-    /** The client based on {@code URLConnection} would lose a response that precedes the body. */
-    private static Apache5HttpClient.Builder httpClient(AwsSettings settings) {
-        Apache5HttpClient.Builder http =
-                Apache5HttpClient.builder()
-                        .maxConnections(MAX_CONNECTIONS)
-                        .proxyConfiguration(
-                                ProxyConfiguration.builder()
-                                        .useEnvironmentVariableValues(false)
-                                        .useSystemPropertyValues(false)
-                                        .build())
-                        .httpRoutePlanner(new ProxyRoutePlanner(System.getenv()))
-                        .credentialsProvider(new SystemDefaultCredentialsProvider());
-        CaBundle.of(settings)
-                .map(CaBundle::trustManagers)
-                .ifPresent(managers -> http.tlsTrustManagersProvider(() -> managers));
-        return http;
-    }
-
     /** Only a finished client reveals the endpoint that the variables and the profile select. */
-    private static Optional<URI> customEndpoint(Apache5HttpClient.Builder http) {
+    private static Optional<URI> customEndpoint(SdkHttpClient http) {
         try (S3Client probe =
                 S3Client.builder()
-                        .httpClientBuilder(http)
+                        .httpClient(http)
                         .region(Region.US_EAST_1)
                         .credentialsProvider(AnonymousCredentialsProvider.create())
                         .build()) {

@@ -58,6 +58,17 @@ class LoggingTest {
     }
 
     @Test
+    void neverLogsTheProxyThatTheAwsSdkCannotParse() {
+        ByteArrayOutputStream err = new ByteArrayOutputStream();
+        Logging.configure(LogLevel.DEBUG, new PrintStream(err, true, UTF_8));
+
+        LoggerFactory.getLogger("software.amazon.awssdk.utils.internal.proxy.Parser")
+                .warn("no protocol: user:password@proxy");
+
+        assertThat(err.toString(UTF_8)).doesNotContain("password");
+    }
+
+    @Test
     void writesNothingWhenOff() {
         assertThat(logAt(LogLevel.OFF)).isEmpty();
     }
