@@ -12,6 +12,7 @@ const REACHABILITY = {
   NOT_PROBED: ["", "Not probed"],
 };
 
+/** @param {string[]} state the tone and the name */
 const badge = ([tone, name]) => html`<${Badge} tone=${tone}>${name}<//>`;
 const addressCell = (address) => html`<code>${address || "replaced"}</code>`;
 const cpu = ({ cpuUsedCores, cpuCores }) => percent(Math.min(1, cpuUsedCores / cpuCores));

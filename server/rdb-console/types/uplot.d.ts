@@ -1,0 +1,2 @@
+// The node serves uPlot as uplot.js.
+export { default } from "uplot";
