@@ -109,6 +109,16 @@ crash() {
     await has poddisruptionbudget '.status.disruptionsAllowed == 0'
 }
 
+# Leaves the pod $1 ready, but for less than minReadySeconds.
+crash_and_start_briefly() {
+    crash "$1"
+    touch "$work/starts-briefly"
+    rm "$work"/crashes-*
+    await has poddisruptionbudget '.status.disruptionsAllowed == 1'
+    await_ready 3
+    rm "$work/starts-briefly"
+}
+
 # keeps_others POD COMMAND... fails if the controller deletes one of the first three pods, except POD, after the command.
 keeps_others() {
     local down=$1 before after
@@ -142,10 +152,11 @@ version=0
 start_control_plane "${2:-}" >/dev/null
 report_statuses >"$work/statuses.log" 2>&1 &
 
-step "upgrade from the chart without admission policies while a pod is down"
+step "upgrade from the chart without admission policies while a crashing pod is briefly ready"
 start_all helm install db "$work/$chart"
-crash db-0
+crash_and_start_briefly db-0
 keeps_others db-0 change_a_value
+crash db-0
 repair
 await_ready 3
 upgrade
@@ -166,12 +177,7 @@ for pod in db-0 db-1 db-2; do
 done
 
 step "change a value while a crashing pod is briefly ready"
-crash db-0
-touch "$work/starts-briefly"
-rm "$work"/crashes-*
-await has poddisruptionbudget '.status.disruptionsAllowed == 1'
-await_ready 3
-rm "$work/starts-briefly"
+crash_and_start_briefly db-0
 keeps_others db-0 change_a_value
 crash db-0
 repair
@@ -214,6 +220,13 @@ touch "$work/crashes-db-0-$(kubectl get statefulset db --output 'jsonpath={.stat
 kubectl delete pods --selector app.kubernetes.io/component=node >/dev/null
 await has statefulset '.status.updatedReplicas == 3 and .status.readyReplicas == 2'
 start_all rm "$work"/crashes-*
+
+step "scale to zero while a pod is down, and back"
+crash db-0
+kubectl scale statefulset db --replicas 0 >/dev/null
+await has_no_pods
+rm "$work"/crashes-*
+start_all kubectl scale statefulset db --replicas 3
 
 step "switch to OnDelete and back"
 keeps_others none change_a_value --set updateStrategy=OnDelete

@@ -46,7 +46,9 @@ changed the StatefulSet, so the upgrade that adds them must not start a rolling 
 {{- $name := include "flaredb.rolloutPolicy" (list . "StatefulSet") -}}
 {{- $binding := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" $name -}}
 {{- $budget := lookup "policy/v1" "PodDisruptionBudget" .Release.Namespace .Release.Name -}}
-{{- $isSafe = or $binding (dig "status" "disruptionsAllowed" 1 $budget) -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- $isAvailable := ge (int (dig "status" "availableReplicas" 0 $set)) (int (dig "status" "replicas" 0 $set)) -}}
+{{- $isSafe = or $binding (and $isAvailable (dig "status" "disruptionsAllowed" 1 $budget)) -}}
 {{- end -}}
 {{ if $isSafe }}RollingUpdate{{ else }}OnDelete{{ end }}
 {{- end }}

@@ -6,14 +6,14 @@ OrderedReady is no alternative: it creates no pod while an earlier one is not re
 quorum. The feature gate MaxUnavailableStatefulSet is off in most releases of Kubernetes.
 
 A policy reads one object, and neither suffices. The StatefulSet counts a terminating pod as available. The budget
-ignores minReadySeconds, and counts a surplus pod in place of one that is down.
+ignores minReadySeconds, and counts a surplus pod in place of one that is down. Scaling to zero is meant to stop all pods.
 */}}
 {{- if include "flaredb.hasRolloutPolicies" . }}
 {{- range list
   (dict "apiVersion" "policy/v1" "kind" "PodDisruptionBudget"
-    "rule" "params.status.?disruptionsAllowed.orValue(0) > 0")
+    "rule" "params.status.?disruptionsAllowed.orValue(0) > 0 || params.status.?expectedPods.orValue(1) == 0")
   (dict "apiVersion" "apps/v1" "kind" "StatefulSet"
-    "rule" "params.status.?availableReplicas.orValue(0) >= params.status.?replicas.orValue(0)")
+    "rule" "params.status.?availableReplicas.orValue(0) >= params.status.?replicas.orValue(0) || params.spec.replicas == 0")
 }}
 {{- $name := include "flaredb.rolloutPolicy" (list $ .kind) }}
 ---
