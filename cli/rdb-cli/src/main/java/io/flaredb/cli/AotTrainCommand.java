@@ -2,7 +2,7 @@ package io.flaredb.cli;
 
 import com.google.common.io.MoreFiles;
 import com.google.common.io.RecursiveDeleteOption;
-import io.flaredb.cli.jvm.Machine;
+import io.flaredb.cli.jvm.MachineResources;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Diagnostics;
@@ -88,7 +88,10 @@ final class AotTrainCommand implements Callable<Integer> {
         Files.writeString(config, "memory = '1GiB'");
         var _ =
                 ServerLauncher.script(
-                        CliEnvironment.of(spec), Machine.current(), "node", "--config=" + config);
+                        CliEnvironment.of(spec),
+                        MachineResources.current(),
+                        "node",
+                        "--config=" + config);
     }
 
     private void train(Path directory) {

@@ -2,7 +2,7 @@ package io.flaredb.cli;
 
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.daemon.DaemonCommand;
-import io.flaredb.cli.jvm.Machine;
+import io.flaredb.cli.jvm.MachineResources;
 import io.flaredb.cli.jvm.ServerJvm;
 import io.flaredb.cli.jvm.UserFlags;
 import io.flaredb.cli.output.CliEnvironment;
@@ -22,11 +22,11 @@ public final class ServerLauncher {
 
     public static void main(String[] args) {
         CliEnvironment environment = CliEnvironment.ofProcess();
-        environment.out().print(script(environment, Machine.current(), args));
+        environment.out().print(script(environment, MachineResources.current(), args));
         environment.out().finish();
     }
 
-    static String script(CliEnvironment environment, Machine machine, String... args) {
+    static String script(CliEnvironment environment, MachineResources machine, String... args) {
         Map<String, String> variables = new HashMap<>(environment.variables());
         CliEnvironment.restoreCallersVariables(variables);
         Map<String, String> exports = new HashMap<>();

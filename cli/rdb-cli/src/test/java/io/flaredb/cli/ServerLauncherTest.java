@@ -3,7 +3,7 @@ package io.flaredb.cli;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.cli.jvm.Machine;
+import io.flaredb.cli.jvm.MachineResources;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.StdoutWriter;
 import java.io.ByteArrayOutputStream;
@@ -145,7 +145,8 @@ class ServerLauncherTest {
                         errors,
                         errors,
                         variables);
-        Machine machine = new Machine(mebibytes << 20, 16, /* hasHugePages= */ true);
+        MachineResources machine =
+                new MachineResources(mebibytes << 20, 16, /* hasHugePages= */ true);
         return ServerLauncher.script(environment, machine, command.split(" "));
     }
 

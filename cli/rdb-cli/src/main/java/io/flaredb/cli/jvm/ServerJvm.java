@@ -27,7 +27,7 @@ public final class ServerJvm {
      *
      * @param memoryBytes the setting {@code memory}, which lowers the machine's
      */
-    public ServerJvm(Machine machine, long memoryBytes, UserFlags user) {
+    public ServerJvm(MachineResources machine, long memoryBytes, UserFlags user) {
         this.user = user;
         mebibytes = Math.min(memoryBytes, machine.memoryBytes()) >> 20;
         add("-XX:+ExitOnOutOfMemoryError");

@@ -88,6 +88,7 @@ class LauncherIT {
                             .formatted(node.getLocalPort());
 
             assertThat(run(Map.of(variable, flags), "--version").stderr()).isEmpty();
+            assertThat(run(Map.of(variable, flags), "pd", "member", "--help").stderr()).isEmpty();
         }
     }
 

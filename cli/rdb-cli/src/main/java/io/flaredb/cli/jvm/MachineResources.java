@@ -11,11 +11,11 @@ import java.nio.file.Path;
  *
  * @param hasHugePages whether the kernel offers transparent huge pages
  */
-public record Machine(long memoryBytes, int cores, boolean hasHugePages) {
+public record MachineResources(long memoryBytes, int cores, boolean hasHugePages) {
     /** Returns the resources of this process. */
-    public static Machine current() {
+    public static MachineResources current() {
         var system = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
-        return new Machine(
+        return new MachineResources(
                 system.getTotalMemorySize(), system.getAvailableProcessors(), offersHugePages());
     }
 
