@@ -74,7 +74,7 @@ final class HealthAdvisor {
                                         missing == down.size()
                                                 ? "this loses nothing"
                                                 : missing + " of them restores the majority"),
-                        "only if their disks are lost for good, print a plan with 'flaredb recover pd --endpoints %s'; a recovery can lose writes"
+                        "only if their disks are lost for good, print a plan with 'flaredb recover pd --endpoints %s', or follow the guide if the PD has separate processes; a recovery can lose writes"
                                 .formatted(up.isEmpty() ? "SURVIVOR" : up.getFirst())),
                 RECOVER + "rebuild-a-lost-pd");
     }
@@ -82,14 +82,13 @@ final class HealthAdvisor {
     /** Returns the advice for a cluster whose placement driver has a leader. */
     List<Advice> advise() {
         List<Advice> advice = new ArrayList<>();
-        List<StoreInfo> down =
-                stopped.stream().filter(each -> each.replacedBy().isEmpty()).toList();
+        List<StoreInfo> down = stopped.stream().filter(each -> !isSuperseded(each)).toList();
         if (!down.isEmpty()) {
             advice.add(aboutStopped(down));
         }
         stopped.stream()
-                .filter(each -> each.replacedBy().isPresent())
-                .map(this::aboutReplaced)
+                .filter(HealthAdvisor::isSuperseded)
+                .map(this::aboutSuperseded)
                 .forEach(advice::add);
         members.stream()
                 .filter(member -> !member.isUp())
@@ -115,23 +114,29 @@ final class HealthAdvisor {
         String start =
                 "start %s with the existing data directory, or repair the network"
                         .formatted(list(down.stream().map(StoreInfo::address).toList()));
-        long lost =
+        List<RegionInfo> lost =
                 affected()
                         .filter(region ->
                                 region.health() == Health.UNAVAILABLE && spare(region) < 0)
-                        .count();
-        if (lost > 0) {
+                        .toList();
+        if (!lost.isEmpty()) {
+            // A store that is declared lost can never return, so this names no other.
+            String lostStores =
+                    lost.stream()
+                            .flatMap(region -> region.peerStoreIds().stream())
+                            .filter(stoppedIds::contains)
+                            .distinct()
+                            .sorted()
+                            .map(Long::toUnsignedString)
+                            .collect(joining(","));
             return new Advice(
                     situation,
                     "the keys of %s are unavailable for lack of a majority; %s"
-                            .formatted(share(lost), NOTHING_LOST),
+                            .formatted(share(lost.size()), NOTHING_LOST),
                     List.of(
                             start,
                             "only for disks that are lost for good, print a plan with 'flaredb recover regions --lost-stores %s'; a recovery can lose writes"
-                                    .formatted(
-                                            down.stream()
-                                                    .map(HealthAdvisor::id)
-                                                    .collect(joining(",")))),
+                                    .formatted(lostStores)),
                     RECOVER + "recover-regions-that-have-lost-their-majority");
         }
         String remove =
@@ -147,16 +152,19 @@ final class HealthAdvisor {
                                         : ""),
                         affected().findAny().isEmpty()
                                 ? "if it will not return, run " + remove
-                                : "if the disk is lost, start the node at the same address with an empty data directory and --replace, and run %s when the replicas have been copied"
+                                : "if the disk is lost, start it at the same address with an empty data directory (flaredb node also needs --replace), and run %s when the replicas have been copied"
                                         .formatted(remove)),
                 OPERATE + "replace-a-failed-store");
     }
 
-    private Advice aboutReplaced(StoreInfo store) {
+    /** Returns whether another store has taken over the replicas or the address of a store. */
+    private static boolean isSuperseded(StoreInfo store) {
+        return store.replacedBy().isPresent() || store.address().isEmpty();
+    }
+
+    private Advice aboutSuperseded(StoreInfo store) {
         return new Advice(
-                "store %s has been replaced by store %s"
-                        .formatted(
-                                id(store), Long.toUnsignedString(store.replacedBy().orElseThrow())),
+                "store %s has stopped, and another store has taken its place".formatted(id(store)),
                 nextFailure(),
                 List.of(
                         "when 'flaredb region list' no longer shows store %1$s, run 'flaredb store remove %1$s'"

@@ -65,14 +65,27 @@ class HealthAdvisorTest {
         Advice advice =
                 advise(
                                 members(3),
-                                List.of(store(4), store(5)),
+                                List.of(store(3), store(4), store(5)),
                                 region(Health.UNAVAILABLE, 1, 4, 5),
-                                region(Health.HEALTHY, 1, 2, 3))
+                                region(Health.UNDER_REPLICATED, 1, 2, 3))
                         .getFirst();
 
         assertThat(advice.risk()).startsWith("the keys of 1 of 2 regions are unavailable");
-        assertThat(advice.steps().getFirst()).startsWith("start db4:1 and db5:1");
-        assertThat(advice.steps().getLast()).contains("--lost-stores 4,5", "can lose writes");
+        assertThat(advice.steps().getFirst()).startsWith("start db3:1, db4:1 and db5:1");
+        assertThat(advice.steps().getLast()).contains("--lost-stores 4,5'", "can lose writes");
+    }
+
+    @Test
+    void storeThatHasLostItsAddressIsNotRestartedButCountsAsLost() {
+        List<Advice> advice =
+                advise(
+                        members(3),
+                        List.of(store(4), store(5, "")),
+                        region(Health.UNAVAILABLE, 1, 4, 5));
+
+        assertThat(advice.getFirst().steps().getFirst()).startsWith("start db4:1 with");
+        assertThat(advice.getFirst().steps().getLast()).contains("--lost-stores 4,5'");
+        assertThat(advice.getLast().situation()).startsWith("store 5 has stopped");
     }
 
     @Test
@@ -123,9 +136,13 @@ class HealthAdvisorTest {
     }
 
     private static StoreInfo store(long id) {
+        return store(id, "db" + id + ":1");
+    }
+
+    private static StoreInfo store(long id, String address) {
         return new StoreInfo(
                 id,
-                "db" + id + ":1",
+                address,
                 StoreInfo.State.UP,
                 Optional.empty(),
                 Optional.empty(),
