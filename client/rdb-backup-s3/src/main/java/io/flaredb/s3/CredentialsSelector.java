@@ -29,7 +29,7 @@ import software.amazon.awssdk.services.sts.StsClient;
 import software.amazon.awssdk.services.sts.auth.StsAssumeRoleCredentialsProvider;
 import software.amazon.awssdk.services.sts.auth.StsWebIdentityTokenFileCredentialsProvider;
 import software.amazon.awssdk.services.sts.model.AssumeRoleRequest;
-import software.amazon.awssdk.utils.IoUtils;
+import software.amazon.awssdk.utils.SdkAutoCloseable;
 
 /**
  * Selects the source of credentials in the order of the SDK's default chain. That chain cannot be
@@ -72,7 +72,9 @@ record CredentialsSelector(
             provider.resolveCredentials();
             return provider;
         } catch (RuntimeException e) {
-            IoUtils.closeIfCloseable(provider, null);
+            if (provider instanceof SdkAutoCloseable closeable) {
+                closeable.close();
+            }
             throw e;
         }
     }
@@ -112,7 +114,12 @@ record CredentialsSelector(
                         .build();
         return profile.property(ProfileProperty.WEB_IDENTITY_TOKEN_FILE)
                 .map(tokenFile -> webIdentity(role.get(), session, tokenFile))
-                .or(() -> sourceOf(profile, visited).map(source -> assumeRole(request, source)));
+                .or(() -> sourceOf(profile, visited).map(source -> assumeRole(request, source)))
+                .or(() -> {
+                    throw SdkClientException.create(
+                            "the profile %s has a role_arn, but no source_profile, credential_source or web_identity_token_file"
+                                    .formatted(profile.profileName()));
+                });
     }
 
     private Optional<AwsCredentialsProvider> sourceOf(AwsSettings profile, Set<String> visited) {

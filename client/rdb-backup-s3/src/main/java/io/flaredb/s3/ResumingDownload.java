@@ -5,6 +5,7 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.InterruptedIOException;
+import java.util.concurrent.locks.LockSupport;
 import software.amazon.awssdk.core.ResponseInputStream;
 import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.retries.api.BackoffStrategy;
@@ -69,10 +70,8 @@ final class ResumingDownload extends InputStream {
 
     /** The first attempt to continue has no delay. */
     private void waitBefore(int attempt) throws InterruptedIOException {
-        try {
-            Thread.sleep(backoff.computeDelay(attempt));
-        } catch (InterruptedException _) {
-            Thread.currentThread().interrupt();
+        LockSupport.parkNanos(backoff.computeDelay(attempt).toNanos());
+        if (Thread.currentThread().isInterrupted()) {
             throw new InterruptedIOException("interrupted while reading " + url);
         }
     }

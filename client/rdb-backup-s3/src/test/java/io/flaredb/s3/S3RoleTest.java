@@ -56,6 +56,23 @@ class S3RoleTest {
     }
 
     @Test
+    void usesNoOtherCredentialsForARoleWithoutASource() throws IOException {
+        program.withConfig(
+                """
+                [default]
+                endpoint_url = %s
+                ca_bundle = %s
+                role_arn = %sbackup
+                aws_access_key_id = other
+                aws_secret_access_key = other
+                """
+                        .formatted(endpoint, ca, ROLE));
+
+        assertThat(program.run(WRITE)).contains("has a role_arn, but no source_profile");
+        assertThat(server.requests).isEmpty();
+    }
+
+    @Test
     void assumesAChainOfRolesWithTheCaOfTheProfile() throws IOException {
         program.withConfig(
                 """
