@@ -36,6 +36,9 @@ public interface AsyncLeases {
     CompletableFuture<List<LeaseSummary>> list(
             @Nullable String owner, @Nullable LeaseId after, int limit);
 
+    /** Lists the live leases whose IDs start with some digits. See {@link Leases#find}. */
+    CompletableFuture<List<LeaseSummary>> find(String idPrefix, int limit);
+
     /** Revokes every lease of a user and returns their number. See {@link Leases#revokeAll}. */
     CompletableFuture<Long> revokeAll(String owner);
 }

@@ -104,6 +104,14 @@ public interface Leases {
     List<LeaseSummary> list(@Nullable String owner, @Nullable LeaseId after, int limit);
 
     /**
+     * Like {@link #list}, for the leases whose IDs start with some digits. It reads only the
+     * regions that can store them.
+     *
+     * @param idPrefix 1 to 32 hexadecimal digits
+     */
+    List<LeaseSummary> find(String idPrefix, int limit);
+
+    /**
      * Revokes every lease of a user, like {@link #revoke}. Only a cluster administrator may call
      * this method. It is not atomic, and may miss a lease that is granted meanwhile. Each
      * revocation gets the full timeout.

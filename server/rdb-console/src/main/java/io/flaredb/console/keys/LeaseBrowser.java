@@ -1,15 +1,12 @@
 package io.flaredb.console.keys;
 
-import com.google.common.base.Strings;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
 import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.lease.Leases;
-import java.math.BigInteger;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -29,7 +26,6 @@ public record LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
     private static final int MIN_USER_DIGITS = 8;
 
     private static final int MAX_SEARCHED = 1_000;
-    private static final int ID_DIGITS = 2 * ExpiryLimits.LEASE_ID_BYTES;
 
     /** Consecutive leases, and the ID after which the next page starts if there is one. */
     public record Listing(List<LeaseSummary> rows, @Nullable LeaseId next) {}
@@ -64,13 +60,8 @@ public record LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
                     "the ID has %d digits; enter at least %d"
                             .formatted(prefix.length(), MIN_USER_DIGITS));
         }
-        List<LeaseSummary> following =
-                reader().list(null, idBefore(prefix), admin ? PAGE_SIZE + 1 : MAX_SEARCHED);
-        return LeaseMatches.firstOf(
-                following.stream()
-                        .filter(lease -> lease.id().toString().startsWith(prefix))
-                        .filter(this::mayInspect)
-                        .toList());
+        List<LeaseSummary> found = reader().find(prefix, admin ? PAGE_SIZE + 1 : MAX_SEARCHED);
+        return LeaseMatches.firstOf(found.stream().filter(this::mayInspect).toList());
     }
 
     /**
@@ -94,16 +85,6 @@ public record LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
     private boolean mayInspect(LeaseSummary lease) {
         return user.privileges().isClusterAdmin()
                 || lease.owner().equals(user.identity().userName());
-    }
-
-    /** Returns the greatest ID below those with a prefix, or null if there is none. */
-    private static @Nullable LeaseId idBefore(String prefix) {
-        var first = new BigInteger(Strings.padEnd(prefix, ID_DIGITS, '0'), 16);
-        return first.signum() == 0
-                ? null
-                : LeaseId.parse(
-                        Strings.padStart(
-                                first.subtract(BigInteger.ONE).toString(16), ID_DIGITS, '0'));
     }
 
     private static LeaseSummary summary(LeaseInfo lease) {

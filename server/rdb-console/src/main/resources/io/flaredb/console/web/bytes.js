@@ -3,7 +3,7 @@
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const MULTIBYTE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}/;
-const NOT_PLAIN_ASCII = new RegExp(`${MULTIBYTE.source}|[^ -~]|\\\\`, "g");
+const NOT_PLAIN_ASCII = new RegExp(`${MULTIBYTE.source}|[^ -~]|\\\\| $`, "g");
 const INVISIBLE = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 
 // A binary string has one character per byte, like the result of atob.

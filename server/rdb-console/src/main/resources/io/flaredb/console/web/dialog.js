@@ -2,7 +2,10 @@
 import { html, useLayoutEffect, useRef } from "./preact.js";
 import { capitalize } from "./format.js";
 
-/** @typedef {{action: string, message: string, unknown: boolean}} Failure A write that was not acknowledged. */
+/**
+ * @typedef {{action: string, message: string, endsSession: boolean, unknown: boolean}} Failure A write that was not
+ *   acknowledged.
+ */
 
 /**
  * The dialog stays open until its parent removes it, so `onClose` may ask first.
@@ -60,7 +63,8 @@ export function Confirmation({ action, cancel = "Cancel", onConfirm, onCancel, c
  * @returns {Failure}
  */
 export function failureOf(action, { message, status = 400 }) {
-  return { action, message, unknown: status === 0 || (status >= 500 && status !== 503) };
+  const unknown = status === 0 || (status >= 500 && status !== 503);
+  return { action, message, endsSession: status === 401, unknown };
 }
 
 /** @param {Failure} failure */

@@ -253,6 +253,7 @@ function Editor({ id, space, initialKey, entry, question, ask, onDone }) {
     /** @returns {Draft} */
     () => drafts.get(id) ?? { opened: entry, base: entry, key: initialKey, content: contentOf(entry.value), ttl: "" },
   );
+  const [isResumed] = useState(() => Boolean(drafts.get(id)));
   const [busy, setBusy] = useState(false);
   const latest = useRef(draft);
   const form = useRef(null);
@@ -291,10 +292,10 @@ function Editor({ id, space, initialKey, entry, question, ask, onDone }) {
     if (!outcome.conflict && !outcome.failure) {
       if (drafts.get(id) === sent) drafts.discard(id);
       if (form.current) onDone();
-    } else if (form.current) {
+    } else if (form.current && (drafts.get(id) || !outcome.failure?.endsSession)) {
       update(outcome);
     } else {
-      // The user has left the dialog during a slow write, and must still learn of its failure.
+      // The user has left the dialog during a slow write, or the sign-in page replaces it.
       if (drafts.get(id) === sent) drafts.keep(id, { ...sent, ...outcome });
       const message = outcome.failure ? describeFailure(outcome.failure) : "Conflict: nothing was written.";
       alert(`${key}\n${message}`);
@@ -346,6 +347,7 @@ function Editor({ id, space, initialKey, entry, question, ask, onDone }) {
       ${key.length > LONG_KEY && html`<pre class="long-key" tabindex="0" role="group" aria-label="Key">${key}</pre>`}
       <${EntryFacts} entry=${base} raw=${raw} />
       ${base.ofLock && warning && !question && html`<p class="notice warn">${warning}</p>`}
+      ${isResumed && html`<p class="notice warn">This is your unsaved draft. The key may have changed since.</p>`}
       ${truncated && html`<p class="notice">Only the first 64 KiB are shown. Use the CLI to read or change it.</p>`}
       <${ValueField}
         content=${content} isEdited=${Boolean(drafts.get(id))} readOnly=${!editable || busy}

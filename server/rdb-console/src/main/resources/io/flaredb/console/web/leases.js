@@ -89,7 +89,7 @@ function Revocation({ etcd, id, onRevoked }) {
       if (currentRoute().params.id === id) onRevoked();
     } catch (error) {
       const failure = failureOf("revoking", error);
-      if (button.current) setState({ failure });
+      if (button.current && !failure.endsSession) setState({ failure });
       else alert(`Lease ${id}\n${describeFailure(failure)}`);
     }
   }

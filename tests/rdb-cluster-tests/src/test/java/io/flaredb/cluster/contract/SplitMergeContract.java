@@ -255,6 +255,9 @@ abstract class SplitMergeContract {
         assertThat(db.leases().list(null, null, 100))
                 .extracting(LeaseSummary::id)
                 .containsOnlyOnce(lease);
+        assertThat(db.leases().find(lease.toString().substring(0, 31), 100))
+                .extracting(LeaseSummary::id)
+                .containsExactly(lease);
         db.leases().revoke(lease);
         assertThat(db.cas().batchGet(keys)).isEmpty();
     }

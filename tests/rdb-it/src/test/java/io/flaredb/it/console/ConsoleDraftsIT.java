@@ -61,6 +61,7 @@ class ConsoleDraftsIT extends ConsoleFixture {
         long version = db.cas().put(utf8(KEY), utf8("theirs"));
         browser.press("Continue editing");
         browser.awaitValue("textarea", DRAFT);
+        browser.awaitText("This is your unsaved draft");
         saveAnyway();
         browser.press("Continue from version " + version);
         finishWith("Save");

@@ -5,12 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import java.io.IOException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
 import java.time.Instant;
-import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
 import org.junit.jupiter.api.MethodOrderer;
@@ -93,19 +88,6 @@ class ConsoleIT extends ConsoleFixture {
         browser.screenshot("unavailable");
         kill("node-1");
         browser.awaitText("is not responding", "The health of the cluster is unknown");
-    }
-
-    private HttpResponse<String> post(HttpClient client, String operation, String key)
-            throws IOException, InterruptedException {
-        String body =
-                "{\"key\":\"%s\",\"version\":\"1\",\"value\":\"\"}"
-                        .formatted(Base64.getEncoder().encodeToString(utf8(key).toByteArray()));
-        return client.send(
-                HttpRequest.newBuilder(URI.create(url + "api/" + operation))
-                        .header("Content-Type", "application/json")
-                        .POST(HttpRequest.BodyPublishers.ofString(body))
-                        .build(),
-                HttpResponse.BodyHandlers.ofString());
     }
 
     private void kill(String node) {

@@ -193,6 +193,16 @@ class ConsoleKeysIT extends ConsoleFixture {
     }
 
     @Test
+    void keysThatDifferOnlyByASpaceAtTheEndCanBeToldApart() {
+        db.cas().put(utf8("spaced/a"), utf8("plain"));
+        db.cas().put(utf8("spaced/a "), utf8("padded"));
+        browser.open(url + "#keys?prefix=spaced/");
+
+        browser.press("spaced/a\\x20");
+        browser.awaitValue("textarea", "padded");
+    }
+
+    @Test
     void longKeysCanBeToldApartInEveryList() throws Exception {
         String filler = "segment-".repeat(40);
         List<String> keys =

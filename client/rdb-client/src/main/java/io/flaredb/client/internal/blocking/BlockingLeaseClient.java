@@ -80,6 +80,11 @@ public record BlockingLeaseClient(AsyncLeases direct, AsyncLeases async, Executo
     }
 
     @Override
+    public List<LeaseSummary> find(String idPrefix, int limit) {
+        return FutureWaiter.read(direct.find(idPrefix, limit));
+    }
+
+    @Override
     public long revokeAll(String owner) {
         return FutureWaiter.write(direct.revokeAll(owner), WriteOutcomes::written, executor);
     }

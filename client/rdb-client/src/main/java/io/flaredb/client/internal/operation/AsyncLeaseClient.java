@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import com.google.common.base.Strings;
 import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
@@ -28,6 +29,7 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.ListedLease;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -208,21 +210,39 @@ public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer
     @Override
     public CompletableFuture<List<LeaseSummary>> list(
             @Nullable String owner, @Nullable LeaseId after, int limit) {
-        return runner.start(deadline -> {
-            if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
-                throw new InvalidRequestException(
-                        "limit is %d; it must be between 1 and %d"
-                                .formatted(limit, SizeLimits.MAX_BATCH_ENTRIES));
-            }
-            return ScanPager.all(
-                            range ->
-                                    new LeaseRequests(kv, deadline.renewed())
-                                            .listPage(owner, range),
-                            idsAfter(after),
-                            limit)
-                    .thenApply(leases ->
-                            leases.stream().limit(limit).map(AsyncLeaseClient::toSummary).toList());
-        });
+        return runner.start(deadline -> list(owner, idsAfter(after), limit, deadline));
+    }
+
+    @Override
+    public CompletableFuture<List<LeaseSummary>> find(String idPrefix, int limit) {
+        return runner.start(deadline -> list(null, idsStartingWith(idPrefix), limit, deadline));
+    }
+
+    private CompletableFuture<List<LeaseSummary>> list(
+            @Nullable String owner, KeyRange ids, int limit, Deadline deadline) {
+        if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
+            throw new InvalidRequestException(
+                    "limit is %d; it must be between 1 and %d"
+                            .formatted(limit, SizeLimits.MAX_BATCH_ENTRIES));
+        }
+        return ScanPager.all(
+                        range -> new LeaseRequests(kv, deadline.renewed()).listPage(owner, range),
+                        ids,
+                        limit)
+                .thenApply(leases ->
+                        leases.stream().limit(limit).map(AsyncLeaseClient::toSummary).toList());
+    }
+
+    private static KeyRange idsStartingWith(String prefix) {
+        int digits = 2 * ExpiryLimits.LEASE_ID_BYTES;
+        if (!prefix.matches("\\p{XDigit}{1," + digits + "}")) {
+            throw new InvalidRequestException(
+                    "an ID prefix must have 1 to " + digits + " hexadecimal digits");
+        }
+        HexFormat hex = HexFormat.of();
+        return new KeyRange(
+                Bytes.wrap(hex.parseHex(Strings.padEnd(prefix, digits, '0'))),
+                Bytes.wrap(hex.parseHex(Strings.padEnd(prefix, digits, 'f'))).next());
     }
 
     private static KeyRange idsAfter(@Nullable LeaseId id) {
