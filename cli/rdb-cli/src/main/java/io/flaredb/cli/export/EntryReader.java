@@ -148,7 +148,7 @@ final class EntryReader {
 
     private static String reason(RuntimeException failure) {
         return switch (failure) {
-            case JacksonIOException e -> "cannot read the input: " + e.getCause().getMessage();
+            case JacksonIOException e -> "cannot read the input: " + e.getOriginalMessage();
             case StreamConstraintsException _ ->
                     "a field is too long; the largest value has %d bytes"
                             .formatted(SizeLimits.MAX_VALUE_BYTES);

@@ -33,7 +33,7 @@ final class KeySampler {
                     keys.add(key);
                 }
             }
-            return keys;
+            return List.copyOf(keys);
         } catch (IOException _) {
             return List.of();
         }
