@@ -69,7 +69,8 @@ function requestTrouble(activity) {
 /** Returns the tone, the headline and the explanation of the cluster's health. */
 function verdict({ available, pdAvailable, findingCount, advice, regions, stores, members, activity }) {
   if (!pdAvailable) {
-    const guess = "The placement driver does not respond: it is electing a leader, is overloaded, or has lost its majority.";
+    const guess =
+      "The placement driver does not respond: it is electing a leader, is overloaded, or has lost its majority.";
     const explanation = `${advice.length ? "" : guess} The figures of this node are current.`;
     return ["bad", "The cluster is unavailable from this node", explanation];
   }
@@ -190,7 +191,7 @@ function Waiting({ starting, node }) {
     <section class="notice health warn">
       <header><h2 aria-live="polite">${headline}</h2></header>
       <p>${explanation} ${node && "This page shows what this node knows by itself."}</p>
-      ${starting && !isNew && html`<p>${withCommands(`for the next steps, run 'flaredb health --endpoints ${node.address}'.`)}</p>`}
+      ${starting && !isNew && html`<p>For advice, run <code>flaredb health --endpoints ${node.address}</code>.</p>`}
     </section>`;
 }
 

@@ -74,7 +74,7 @@ final class HealthAdvisor {
                                         missing == down.size()
                                                 ? "this loses nothing"
                                                 : missing + " of them restores the majority"),
-                        "only if their disks are lost for good, print a plan with 'flaredb recover pd --endpoints %s', or follow the guide if the PD has separate processes; a recovery can lose writes"
+                        "only if their disks are lost for good, follow the guide; 'flaredb recover pd --endpoints %s' names the stores to declare lost, and changes nothing; a recovery can lose writes"
                                 .formatted(up.isEmpty() ? "SURVIVOR" : up.getFirst())),
                 RECOVER + "rebuild-a-lost-pd");
     }
