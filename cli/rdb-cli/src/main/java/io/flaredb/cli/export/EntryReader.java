@@ -1,6 +1,8 @@
 package io.flaredb.cli.export;
 
 import io.flaredb.bytes.SizeLimits;
+import java.io.BufferedInputStream;
+import java.io.IOException;
 import java.io.InputStream;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -17,6 +19,7 @@ import tools.jackson.core.StreamReadFeature;
 import tools.jackson.core.TokenStreamLocation;
 import tools.jackson.core.exc.JacksonIOException;
 import tools.jackson.core.exc.StreamConstraintsException;
+import tools.jackson.core.exc.UnexpectedEndOfInputException;
 import tools.jackson.core.json.JsonFactory;
 import tools.jackson.core.json.JsonReadFeature;
 
@@ -56,7 +59,7 @@ final class EntryReader {
     private boolean countsLines = true;
 
     EntryReader(InputStream in) {
-        this.in = in;
+        this.in = new BufferedInputStream(in);
     }
 
     /**
@@ -68,12 +71,25 @@ final class EntryReader {
     @Nullable ExportEntry next() {
         try {
             if (parser == null) {
+                rejectUnmarkedUtf16();
                 parser = JSON.createParser(ObjectReadContext.empty(), in);
             }
             return read(parser);
-        } catch (IllegalArgumentException | JacksonException e) {
+        } catch (IllegalArgumentException | JacksonException | IOException e) {
             throw new IllegalArgumentException(place() + ": " + reason(e), e);
         }
+    }
+
+    /**
+     * Jackson would guess the byte order, and misread UTF-16 that tail has cut inside a character.
+     */
+    private void rejectUnmarkedUtf16() throws IOException {
+        in.mark(2);
+        if (in.read() == 0 || in.read() == 0) {
+            throw new IllegalArgumentException(
+                    "the input is binary, or UTF-16 without a byte order mark; convert the whole file to UTF-8");
+        }
+        in.reset();
     }
 
     private @Nullable ExportEntry read(JsonParser json) {
@@ -146,9 +162,12 @@ final class EntryReader {
         return "line " + line + (countsLines ? "" : ", entry " + (entries + 1));
     }
 
-    private static String reason(RuntimeException failure) {
+    private static String reason(Exception failure) {
         return switch (failure) {
             case JacksonIOException e -> "cannot read the input: " + e.getOriginalMessage();
+            case IOException e -> "cannot read the input: " + e.getMessage();
+            case UnexpectedEndOfInputException _ ->
+                    "invalid JSON: the input is cut off, or lacks a closing bracket";
             case StreamConstraintsException _ ->
                     "a field is too long; the largest value has %d bytes"
                             .formatted(SizeLimits.MAX_VALUE_BYTES);

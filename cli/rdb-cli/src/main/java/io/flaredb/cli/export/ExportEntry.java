@@ -123,7 +123,12 @@ record ExportEntry(boolean cas, Bytes key, Bytes value, Optional<Duration> ttl) 
         boolean isGiven = fields.containsKey(field) || fields.containsKey(field + BASE64);
         if (!isGiven || (!text.isEmpty() && !base64.isEmpty())) {
             throw new IllegalArgumentException(
-                    "exactly one of " + field + " and " + field + BASE64 + " is required");
+                    "exactly one of "
+                            + field
+                            + " and "
+                            + field
+                            + BASE64
+                            + " is required, and null does not count");
         }
         try {
             var _ = Utf8.encodedLength(text); // rejects half of a surrogate pair

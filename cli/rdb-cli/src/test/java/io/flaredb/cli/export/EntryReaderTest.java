@@ -12,6 +12,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.SequenceInputStream;
 import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -125,12 +126,20 @@ class EntryReaderTest {
                     X oops | line 1, entry 2: invalid JSON
                     X~{~"space":"raw"~} | line 2: exactly one of key
                     [~X,~X,~{}~] | line 4, entry 3: space is missing
-                    [X,X | line 1, entry 3: invalid JSON
+                    [X,X | line 1, entry 3: invalid JSON: the input is cut off
                     """)
     void namesThePlaceOfAnError(String layout, String message) {
         byte[] input = layout.replace("X", LINE).replace('~', '\n').getBytes(UTF_8);
 
         assertThatThrownBy(() -> read(input)).hasMessageStartingWith(message);
+    }
+
+    @Test
+    void rejectsUtf16ThatHasBeenCutAfterALineFeed() {
+        byte[] file = ("\n" + LINE + "\n").getBytes(StandardCharsets.UTF_16LE);
+
+        assertThatThrownBy(() -> read(Arrays.copyOfRange(file, 1, file.length)))
+                .hasMessageStartingWith("line 1: the input is binary, or UTF-16 without");
     }
 
     @Test

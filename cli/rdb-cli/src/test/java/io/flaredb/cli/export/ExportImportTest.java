@@ -276,7 +276,7 @@ class ExportImportTest {
     @Test
     void rejectsAnEndlessLine() {
         assertThat(run("", "import", "/dev/zero").err())
-                .contains("line 1: invalid JSON", "nothing was imported");
+                .contains("line 1: the input is binary", "nothing was imported");
     }
 
     private static String line(String space, String key, String value) {
