@@ -1,5 +1,6 @@
 package io.flaredb.cli.export;
 
+import com.google.common.primitives.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import java.io.BufferedInputStream;
 import java.io.IOException;
@@ -85,7 +86,7 @@ final class EntryReader {
      */
     private void rejectUnmarkedUtf16() throws IOException {
         in.mark(2);
-        if (in.read() == 0 || in.read() == 0) {
+        if (Bytes.contains(in.readNBytes(2), (byte) 0)) {
             throw new IllegalArgumentException(
                     "the input is binary, or UTF-16 without a byte order mark; convert the whole file to UTF-8");
         }
