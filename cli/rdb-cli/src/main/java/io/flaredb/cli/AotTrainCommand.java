@@ -59,6 +59,7 @@ final class AotTrainCommand implements Callable<Integer> {
                     List.of("-o", "json", "cas", "get", "leader"),
                     List.of("tso"),
                     List.of("status"),
+                    List.of("health"),
                     List.of("region", "list"));
 
     @Spec private CommandSpec spec;
@@ -73,7 +74,7 @@ final class AotTrainCommand implements Callable<Integer> {
     public Integer call() throws IOException {
         Path directory = Files.createTempDirectory("flaredb-train");
         try {
-            trainLauncher(directory.resolve("flaredb.toml"));
+            trainLauncher();
             train(directory.resolve("dev"));
             if (rounds > 0) {
                 trainCluster(directory);
@@ -84,14 +85,9 @@ final class AotTrainCommand implements Callable<Integer> {
         return ExitCode.OK.number();
     }
 
-    private void trainLauncher(Path config) throws IOException {
-        Files.writeString(config, "memory = '1GiB'");
-        var _ =
-                ServerLauncher.script(
-                        CliEnvironment.of(spec),
-                        MachineResources.current(),
-                        "node",
-                        "--config=" + config);
+    /** Names no file: every command loads the whole cache, and the TOML parser would add 7%. */
+    private void trainLauncher() {
+        var _ = ServerLauncher.script(CliEnvironment.of(spec), MachineResources.current(), "node");
     }
 
     private void train(Path directory) {

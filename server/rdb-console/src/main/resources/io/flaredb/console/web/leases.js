@@ -182,7 +182,7 @@ function LeaseMatches({ etcd, digits, user, revocations }) {
 }
 
 /**
- * Opens the lease if only one matches, and otherwise lists the matches.
+ * Opens the lease of a full ID. Lists even a single match of a short ID: the lease that was meant may have ended.
  * @param {string | undefined} etcd
  * @param {string} text
  */
@@ -191,7 +191,8 @@ async function search(etcd, text) {
   const digits = digitsOf(text);
   const matches = digits ? await findLeases(etcd, digits).catch(() => null) : null; // The list reports the error.
   if (location.hash !== hash) return;
-  navigate(matches?.rows.length === 1 ? { id: matches.rows[0].id } : { search: digits, id: null, after: null });
+  const isFull = matches?.rows.length === 1 && matches.rows[0].id === digits;
+  navigate(isFull ? { id: digits } : { search: digits, id: null, after: null });
 }
 
 /** @param {{params: Record<string, string>, user: {name: string, admin: boolean}}} props */

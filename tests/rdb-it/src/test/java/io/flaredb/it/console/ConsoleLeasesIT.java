@@ -41,6 +41,9 @@ class ConsoleLeasesIT extends ConsoleFixture {
         db.cas().put(utf8("attached"), utf8("v"), Expiry.lease(lease));
         browser.open(url + "#leases");
         browser.search(" lease " + shortId(lease).toUpperCase(Locale.ROOT));
+        browser.awaitTexts("td code", lease.toString());
+        browser.awaitCount("dialog", 0);
+        browser.press(lease.toString());
         browser.awaitText("Attached keys", lease.toString());
 
         browser.press("Revoke");
@@ -101,6 +104,8 @@ class ConsoleLeasesIT extends ConsoleFixture {
         assertThat(db.leases().inspect(foreign)).isPresent();
 
         browser.search(shortId(own));
+        browser.awaitTexts("td code", own.toString());
+        browser.search(own.toString());
         browser.press("Revoke");
         finishWith("Confirm revocation");
         assertThat(db.leases().inspect(own)).isEmpty();
@@ -125,8 +130,8 @@ class ConsoleLeasesIT extends ConsoleFixture {
         signIn("bob");
         browser.open(url + "#leases?space=etcd:default");
         browser.search("12345678");
-        assertThat(browser.awaitText("No keys are attached"))
-                .doesNotContain(Long.toHexString(foreign));
+        browser.awaitTexts("td code", Long.toHexString(own));
+        browser.press(Long.toHexString(own));
         browser.press("Revoke");
         finishWith("Confirm revocation");
         assertThat(isLiveEtcdLease(own)).isFalse();

@@ -140,11 +140,16 @@ public final class FlareProcess implements AutoCloseable {
         return stdout.first(READY.asMatchPredicate()).map(ReadyLine::new);
     }
 
-    /** Waits for the process to exit on its own. */
+    /**
+     * Waits for the process to exit on its own. A script of many steps may outlast the {@link
+     * #DEADLINE} on a slow machine, so new standard output extends the wait.
+     */
     public ProcessResult awaitExit() {
         try {
-            if (!process.waitFor(DEADLINE.toSeconds(), TimeUnit.SECONDS)) {
-                throw new IllegalStateException("still running: " + this);
+            for (int lines = stdoutLines(); !process.waitFor(DEADLINE); lines = stdoutLines()) {
+                if (stdoutLines() == lines) {
+                    throw new IllegalStateException("still running, without output: " + this);
+                }
             }
             stdout.awaitEnd();
             stderr.awaitEnd();
