@@ -61,6 +61,7 @@
     <grpc.version>1.86.0</grpc.version>
     <micrometer.version>1.18.1</micrometer.version>
     <jmh.version>1.37</jmh.version>
+    <xchart.version>4.0.4</xchart.version>
     <nullaway.version>0.14.4</nullaway.version>
     <!-- Matches the version that gRPC uses. Generated code does not run on an older protobuf runtime,
          so a newer version would break the client in applications that pin an older one. -->
@@ -315,7 +316,7 @@
       <dependency>
         <groupId>org.knowm.xchart</groupId>
         <artifactId>xchart</artifactId>
-        <version>4.0.4</version>
+        <version>${xchart.version}</version>
       </dependency>
       <dependency>
         <groupId>org.openjdk.jmh</groupId>

@@ -51,11 +51,13 @@ done
 # from native/, so FlareDB needs no writable or executable temporary directory for them.
 "$tools/java" scripts/RepackJars.java "$stage/native" "$netty_arch" "$stage"/lib/*.jar
 
-# jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI,
-# and the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
-modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$java_version" \
+# jdeps finds the modules that classes refer to. Only features of libraries that FlareDB does not use need
+# java.desktop, for JavaBeans. The other modules provide DNS lookups through JNDI, and the diagnostic tools for
+# operators: jcmd, Flight Recorder and remote JMX.
+modules=$("$tools/jdeps" --list-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
-modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
+modules=$(grep -Eo '^ *(java|jdk)\.[a-z.]+' <<<"$modules" | grep -v java.desktop | tr -d ' ' | tr '\n' ,)
+modules+=jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
 "$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
     --output "$stage/runtime"
 

@@ -26,8 +26,12 @@ trap 'set +e; { pkill -KILL -P $!; kill -KILL $!; wait; rm -rf "$work"; } 2>/dev
 trap 'exit 2' INT TERM HUP
 mkdir -p "$work/flaredb" "$2"
 tar --extract --file "$1" --directory "$work/flaredb" --strip-components=1
+# shellcheck disable=SC2016
+(maven "$scripts/.." --non-recursive dependency:copy '-Dartifact=org.knowm.xchart:xchart:${xchart.version}' \
+    "-DoutputDirectory=$work/plot") >&2
 
 "$java_home/bin/java" -XX:+UseSerialGC -Xmx512m --enable-native-access=ALL-UNNAMED \
     -Dsun.misc.unsafe.memory.access=allow -Dslf4j.internal.verbosity=ERROR -Djava.awt.headless=true \
-    -Djava.library.path="$work/flaredb/native" -cp "$work/flaredb/lib/*" "$scripts/Soak.java" "$work" "$2" "${3:-60}" &
+    -Djava.library.path="$work/flaredb/native" -cp "$work/flaredb/lib/*:$work/plot/*" \
+    "$scripts/Soak.java" "$work" "$2" "${3:-60}" &
 wait $!

@@ -30,10 +30,6 @@
       <artifactId>gson</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.knowm.xchart</groupId>
-      <artifactId>xchart</artifactId>
-    </dependency>
-    <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-embedded</artifactId>
       <scope>test</scope>

@@ -162,8 +162,7 @@ bench run --rate 0                     | '--rate': '0' is not an integer between
 bench run --runs 101                   | '--runs': '101' is not an integer between 1 and 100
 bench run --json /no/such/file         | --json: cannot write /no/such/file: no such directory: /no/such
 bench run --json=                      | '--json': '' is not a file or directory path
-bench run --json r --plot ./r          | --json and --plot are the same file: r
-bench run --plot /                     | --plot: cannot write /: it is a directory
+bench run --json /                     | --json: cannot write /: it is a directory
 raw get abc --encoding hex             | KEY is not valid hex; it must consist of pairs of the digits 0-9 and a-f
 raw get zz --encoding hex              | KEY is not valid hex
 raw put 00 zz --encoding hex           | VALUE is not valid hex

@@ -123,6 +123,7 @@ class SourceTreeTest {
                         "scripts/fuzz.sh",
                         "scripts/bench-baselines.sh",
                         "scripts/bench-micro.sh",
+                        "scripts/bench-plot.sh",
                         "scripts/bench-compare.sh",
                         "scripts/ycsb.sh")) {
             assertThat(ROOT.resolve(script)).isExecutable();

@@ -57,7 +57,7 @@ public final class JsonReport {
     }
 
     /** Returns the name of a workload as it is written on the command line. */
-    static String name(Workload workload) {
+    private static String name(Workload workload) {
         return workload.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 

@@ -1,7 +1,6 @@
 /**
  * Benchmark reports. {@link io.flaredb.bench.report.Report} holds the results; {@link
- * io.flaredb.bench.report.JsonReport} and {@link io.flaredb.bench.report.PlotReport} write them.
- * All types are immutable or stateless.
+ * io.flaredb.bench.report.JsonReport} writes them. All types are immutable or stateless.
  */
 @NullMarked
 package io.flaredb.bench.report;

@@ -1,7 +1,6 @@
 package io.flaredb.bench.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
@@ -14,15 +13,11 @@ import io.flaredb.bench.LoadResult;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Window;
 import io.flaredb.bench.Workload;
-import java.awt.image.BufferedImage;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.stream.LongStream;
-import javax.imageio.ImageIO;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -128,70 +123,6 @@ class ReportTest {
         assertThat(contended.get("not_sent").getAsLong()).isZero();
     }
 
-    @Test
-    void writesPlot(@TempDir Path directory) throws Exception {
-        Path file = directory.resolve("report.png");
-        plot(REPORT, file);
-
-        BufferedImage image = ImageIO.read(file.toFile());
-        long colors =
-                LongStream.range(0, (long) image.getWidth() * image.getHeight())
-                        .map(i ->
-                                image.getRGB(
-                                        (int) (i % image.getWidth()), (int) (i / image.getWidth())))
-                        .distinct()
-                        .count();
-        assertThat(colors).isGreaterThan(4); // background, text, grid and lines
-    }
-
-    @Test
-    void writesPlotThroughSymbolicLink(@TempDir Path directory) throws Exception {
-        Path file = Files.createFile(directory.resolve("of-today.png"));
-        Path link = Files.createSymbolicLink(directory.resolve("latest.png"), file);
-
-        plot(REPORT, link);
-
-        assertThat(link).isSymbolicLink();
-        assertThat(ImageIO.read(file.toFile())).isNotNull();
-    }
-
-    @Test
-    void plotsLoadWithoutSuccessfulOperations(@TempDir Path directory) throws Exception {
-        LoadResult allFailed =
-                new LoadResult(
-                        options(Workload.PUT, 0),
-                        Duration.ZERO,
-                        false,
-                        0,
-                        0,
-                        7,
-                        0,
-                        0,
-                        "refused",
-                        Duration.ofSeconds(1),
-                        CpuTime.UNKNOWN,
-                        new Latencies(
-                                Duration.ZERO,
-                                Duration.ZERO,
-                                Duration.ZERO,
-                                Duration.ZERO,
-                                Duration.ZERO,
-                                List.of()),
-                        List.of());
-        Path file = directory.resolve("report.png");
-        plot(
-                new Report(
-                        Instant.EPOCH,
-                        "flaredb",
-                        REPORT.clients(),
-                        REPORT.machine(),
-                        REPORT.set(),
-                        List.of(allFailed)),
-                file);
-
-        assertThat(ImageIO.read(file.toFile())).isNotNull();
-    }
-
     private static LoadOptions options(Workload workload, int perSecond) {
         return new LoadOptions(
                 workload,
@@ -227,14 +158,5 @@ class ReportTest {
                 List.of(
                         new Window(second, second, operations / 2, milli),
                         new Window(Duration.ofSeconds(2), second, operations / 2, milli)));
-    }
-
-    private static void plot(Report report, Path file) throws IOException {
-        try {
-            PlotReport.requireFonts();
-        } catch (IOException e) {
-            assumeTrue(Boolean.getBoolean("flaredb.it.strict"), "requires fontconfig and a font");
-        }
-        PlotReport.write(report, file);
     }
 }

@@ -31,11 +31,6 @@ final class BenchOutputFiles {
         }
     }
 
-    /** Returns whether two paths are equal after normalization. */
-    static boolean same(Path one, Path other) {
-        return one.toAbsolutePath().normalize().equals(other.toAbsolutePath().normalize());
-    }
-
     private static UsageException cannotWrite(String option, Path file, String reason) {
         return new UsageException("%s: cannot write %s: %s".formatted(option, file, reason));
     }

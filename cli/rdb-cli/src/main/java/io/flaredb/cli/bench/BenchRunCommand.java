@@ -11,7 +11,6 @@ import io.flaredb.bench.Workload;
 import io.flaredb.bench.load.LoadRunner;
 import io.flaredb.bench.report.JsonReport;
 import io.flaredb.bench.report.Machine;
-import io.flaredb.bench.report.PlotReport;
 import io.flaredb.bench.report.Report;
 import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
@@ -116,12 +115,6 @@ final class BenchRunCommand extends ClientCommand {
             description = "Write all measurements to this file as JSON.")
     private @Nullable Path json;
 
-    @Option(
-            names = "--plot",
-            paramLabel = "FILE",
-            description = "Plot throughput over time and latency percentiles to this PNG file.")
-    private @Nullable Path plot;
-
     @Override
     protected Executor executor() {
         return Runnable::run; // a thread handoff would inflate the measured latency
@@ -132,17 +125,6 @@ final class BenchRunCommand extends ClientCommand {
         WarmUp warmUp = load.warmUp();
         load.requireDistinct("--workload", workloads.stream().map(BenchTable::name).toList());
         BenchOutputFiles.check("--json", json);
-        BenchOutputFiles.check("--plot", plot);
-        if (json != null && plot != null && BenchOutputFiles.same(json, plot)) {
-            throw new UsageException("--json and --plot are the same file: " + json);
-        }
-        if (plot != null) {
-            try {
-                PlotReport.requireFonts();
-            } catch (IOException e) {
-                throw new CommandException(ExitCode.FAILED, "--plot: " + e.getMessage());
-            }
-        }
         int maxInFlight = Collections.max(inFlight());
         int keyCount =
                 keys == null ? DataSet.defaultKeyCount(load.valueBytes(), maxInFlight) : keys;
@@ -226,34 +208,17 @@ final class BenchRunCommand extends ClientCommand {
         }
     }
 
-    /**
-     * Writes stdout first and attempts both files, so that one write error does not lose the other
-     * outputs.
-     */
+    /** Writes stdout first, so that an error of the file does not lose the results. */
     private void report(Report report, Output output) {
         output.result(JsonReport.of(report), () -> output.table(BenchTable.of(report.summaries())));
         options.environment().out().flush();
-        List<String> errors = new ArrayList<>();
-        write(json, file -> JsonReport.write(report, file), errors);
-        write(plot, file -> PlotReport.write(report, file), errors);
-        if (!errors.isEmpty()) {
-            throw new CommandException(ExitCode.FAILED, String.join("; ", errors));
-        }
-        output.finish();
-    }
-
-    @FunctionalInterface
-    private interface Writer {
-        void write(Path file) throws IOException;
-    }
-
-    private static void write(@Nullable Path file, Writer writer, List<String> errors) {
-        if (file != null) {
+        if (json != null) {
             try {
-                writer.write(file);
+                JsonReport.write(report, json);
             } catch (IOException e) {
-                errors.add("cannot write " + file + ": " + e);
+                throw new CommandException(ExitCode.FAILED, "cannot write " + json + ": " + e);
             }
         }
+        output.finish();
     }
 }

@@ -6,8 +6,6 @@ import static org.awaitility.Awaitility.await;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import io.flaredb.bench.report.PlotReport;
-import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
@@ -19,7 +17,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
-import javax.imageio.ImageIO;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -60,7 +57,6 @@ class BenchIT {
     @Tag("full")
     void runsEachWorkloadAndReportsIt() throws Exception {
         Path json = directory.resolve("bench.json");
-        Path plot = directory.resolve("bench.png");
         ProcessResult bench =
                 cli().run(
                                 "bench",
@@ -72,8 +68,7 @@ class BenchIT {
                                 "--warm-up=100ms",
                                 "--warm-up-limit=200ms",
                                 "--keys=1000",
-                                "--json=" + json,
-                                "--plot=" + plot);
+                                "--json=" + json);
 
         assertThat(bench.exitCode()).as(bench.toString()).isZero();
         List<String> lines = bench.stdout().lines().toList();
@@ -91,20 +86,13 @@ class BenchIT {
             assertThat(result.get("failures").getAsLong()).as("%s", result).isZero();
             assertThat(result.getAsJsonArray("windows")).isNotEmpty();
         }
-        assertThat(ImageIO.read(plot.toFile())).isNotNull();
     }
 
     @Test
-    void plotsWithoutDisplayEvenIfJsonReportCannotBeWritten() throws Exception {
-        try {
-            PlotReport.requireFonts();
-        } catch (IOException e) {
-            Prerequisites.skipOrFail("fontconfig and a font");
-        }
+    void printsTheResultsEvenIfTheReportCannotBeWritten() throws Exception {
         // The file passes the check before the run, and then fails like a full disk.
         Path unwritable =
                 Files.createSymbolicLink(directory.resolve("bench.json"), Path.of("/dev/full"));
-        Path plot = directory.resolve("bench.png");
         try (FlareProcess bench =
                 FlareProcess.start(
                         Installation.flaredb(
@@ -119,15 +107,13 @@ class BenchIT {
                                 "--warm-up-limit=1ms",
                                 "--keys=10",
                                 "--json=" + unwritable,
-                                "--plot=" + plot,
                                 "--progress"),
-                        Map.of("DISPLAY", "127.0.0.1:1"))) {
+                        Map.of())) {
             ProcessResult finished = bench.awaitExit();
 
             assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
             assertThat(finished.stdout()).startsWith("WORKLOAD").contains("\nput ");
             assertThat(finished.errorLine()).contains("cannot write " + unwritable);
-            assertThat(ImageIO.read(plot.toFile())).isNotNull();
         }
     }
 

@@ -1,6 +1,5 @@
 package io.flaredb.compare.report;
 
-import io.flaredb.bench.report.PlotReport;
 import io.flaredb.compare.load.Scenario;
 import java.awt.BasicStroke;
 import java.awt.Color;
@@ -40,7 +39,7 @@ public final class GoodputChart {
         if (scenarios.isEmpty()) {
             return;
         }
-        PlotReport.requireFonts();
+        Fonts.require();
         CategoryChart chart = new CategoryChart(ThroughputChart.WIDTH, HEIGHT);
         chart.setTitle(
                 "Goodput: " + ThroughputChart.topology(nodes, scenarios.getFirst().clients()));

@@ -1,6 +1,5 @@
 package io.flaredb.compare.report;
 
-import io.flaredb.bench.report.PlotReport;
 import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.load.ScenarioResult;
 import java.awt.Color;
@@ -76,7 +75,7 @@ public final class ThroughputChart {
         if (panels.isEmpty()) {
             return;
         }
-        PlotReport.requireFonts();
+        Fonts.require();
         List<XYChart> charts = new ArrayList<>();
         // The highest load comes first.
         panels.forEach((title, scenarios) -> charts.addFirst(panel(samples, title, scenarios)));

@@ -1,6 +1,6 @@
 /**
  * Aggregates the results of all rounds into medians, ranges and ratios, and formats them as
- * Markdown and JSON. Used only by the main thread.
+ * Markdown, JSON and charts. Used only by the main thread.
  */
 @NullMarked
 package io.flaredb.compare.report;

@@ -1,12 +1,10 @@
-package io.flaredb.bench.report;
+package io.flaredb.compare.report;
 
-import io.flaredb.bench.Latencies;
-import io.flaredb.bench.LoadOptions;
-import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.Window;
+import com.google.gson.FieldNamingPolicy;
+import com.google.gson.GsonBuilder;
+import com.google.gson.JsonParseException;
+import io.flaredb.bench.report.JsonReport;
 import java.awt.Color;
-import java.awt.Graphics2D;
-import java.awt.image.BufferedImage;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -17,6 +15,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 import javax.imageio.ImageIO;
+import org.jspecify.annotations.Nullable;
 import org.knowm.xchart.BitmapEncoder;
 import org.knowm.xchart.XYChart;
 import org.knowm.xchart.XYChartBuilder;
@@ -24,9 +23,10 @@ import org.knowm.xchart.XYSeries;
 import org.knowm.xchart.style.markers.SeriesMarkers;
 
 /**
- * Plots a benchmark {@link Report} as two charts: throughput over time and latency by percentile.
+ * Plots the report of {@code flaredb bench run --json} as two charts: throughput over time and
+ * latency by percentile. The entry point of {@code scripts/bench-plot.sh}.
  */
-public final class PlotReport {
+public final class BenchPlot {
     private static final int WIDTH = 1_400;
     private static final int MIN_CHART_HEIGHT = 400;
     private static final int LEGEND_ENTRY_HEIGHT = 30;
@@ -34,46 +34,79 @@ public final class PlotReport {
     /** The percentile axis ends at p99.9999, where the maximum latency is plotted. */
     private static final double MAX_NINES = 6;
 
-    private PlotReport() {}
+    private record ReportJson(String schema, List<Run> results, List<Load> summary) {}
 
-    /**
-     * Checks that fonts are available. Call this before a benchmark starts, because {@link #write}
-     * fails without fonts. Puts the JVM into headless mode.
-     *
-     * @throws IOException if the JVM finds no fonts
-     */
-    public static void requireFonts() throws IOException {
-        System.setProperty("java.awt.headless", "true");
-        Graphics2D graphics = new BufferedImage(1, 1, BufferedImage.TYPE_INT_RGB).createGraphics();
-        try {
-            graphics.getFontMetrics();
-        } catch (RuntimeException | LinkageError | InternalError e) { // AWT can throw any of these
-            throw new IOException(
-                    "no fonts are available for the plot; install fontconfig and a font", e);
-        } finally {
-            graphics.dispose();
+    private record Load(String workload, int inFlight, Throughput perSecond, Latency latencyUs) {
+        boolean hasMedian(Run run) {
+            return run.workload().equals(workload)
+                    && run.inFlight() == inFlight
+                    && run.perSecond() == perSecond.median()
+                    && run.latencyUs().equals(latencyUs);
         }
     }
 
-    /**
-     * Writes the plot to a PNG file, replacing its contents. For a load that ran several times, the
-     * median run is plotted. Puts the JVM into headless mode, so no display is needed.
-     *
-     * @throws IOException if the file cannot be written
-     */
-    public static void write(Report report, Path file) throws IOException {
-        System.setProperty("java.awt.headless", "true"); // AWT fails if DISPLAY is unreachable
+    private record Throughput(double median) {}
+
+    private record Latency(double p50, double p99) {}
+
+    private record Window(double endSeconds, double perSecond) {}
+
+    /** Each of the {@code percentiles} is a pair of a percentile and its microseconds. */
+    private record Run(
+            String workload,
+            int inFlight,
+            @Nullable Integer rate,
+            double perSecond,
+            Latency latencyUs,
+            List<List<Double>> percentiles,
+            List<Window> windows) {}
+
+    private BenchPlot() {}
+
+    /** Takes the report and the PNG file to write. */
+    public static void main(String[] arguments) {
+        try {
+            write(Path.of(arguments[0]), Path.of(arguments[1]));
+        } catch (IOException e) {
+            System.err.println("bench-plot: " + e);
+            System.exit(1);
+        }
+    }
+
+    /** Returns the median run of each load. */
+    private static List<Run> read(Path report) throws IOException {
+        ReportJson json;
+        try {
+            json =
+                    new GsonBuilder()
+                            .setFieldNamingPolicy(FieldNamingPolicy.LOWER_CASE_WITH_UNDERSCORES)
+                            .create()
+                            .fromJson(Files.readString(report), ReportJson.class);
+        } catch (JsonParseException _) {
+            json = null;
+        }
+        if (json == null || !JsonReport.SCHEMA.equals(json.schema())) {
+            throw new IOException(report + " is not a report of flaredb bench run --json");
+        }
+        List<Run> runs = json.results();
+        return json.summary().stream()
+                .flatMap(load -> runs.stream().filter(load::hasMedian).limit(1))
+                .toList();
+    }
+
+    static void write(Path report, Path file) throws IOException {
+        Fonts.require();
         ImageIO.setUseCache(false); // Encoding must not depend on a writable temporary directory.
-        List<LoadResult> results = report.summaries().stream().map(Summary::median).toList();
+        List<Run> results = read(report);
         int height = Math.max(MIN_CHART_HEIGHT, LEGEND_ENTRY_HEIGHT * results.size());
         XYChart throughput = chart("Throughput", "seconds", "operations per second", height);
         XYChart latency = chart("Latency", "percentile", "microseconds", height);
         latency.getStyler()
                 .setXAxisMax(MAX_NINES)
                 .setXAxisTickMarkSpacingHint(WIDTH / 10)
-                .setXAxisTickLabelsFormattingFunction(PlotReport::percentileLabel);
+                .setXAxisTickLabelsFormattingFunction(BenchPlot::percentileLabel);
         for (int i = 0; i < results.size(); i++) {
-            LoadResult result = results.get(i);
+            Run result = results.get(i);
             String label = (i + 1) + ". " + label(result); // Series names must be unique.
             Color color = Color.getHSBColor(i / (float) results.size(), 0.9f, 0.75f);
             List<Window> windows = result.windows();
@@ -81,15 +114,15 @@ public final class PlotReport {
                     throughput,
                     label,
                     color,
-                    windows.stream().map(window -> window.end().toNanos() / 1e9).toList(),
+                    windows.stream().map(Window::endSeconds).toList(),
                     windows.stream().map(Window::perSecond).toList());
-            List<Latencies.Point> curve = result.latencies().curve();
+            List<List<Double>> curve = result.percentiles();
             addLine(
                     latency,
                     label,
                     color,
-                    curve.stream().map(point -> nines(point.percentile())).toList(),
-                    curve.stream().map(point -> point.latency().toNanos() / 1e3).toList());
+                    curve.stream().map(point -> nines(point.getFirst())).toList(),
+                    curve.stream().map(List::getLast).toList());
         }
         extendToWholeDecades(throughput);
         extendToWholeDecades(latency);
@@ -151,17 +184,16 @@ public final class PlotReport {
         return format.format(100 * (1 - Math.pow(10, -nines)));
     }
 
-    private static String label(LoadResult result) {
-        LoadOptions options = result.options();
-        String rate = options.isFixedRate() ? ", at " + options.perSecond() + "/s" : "";
+    private static String label(Run result) {
+        String rate = result.rate() == null ? "" : ", at " + result.rate() + "/s";
         return String.format(
                 Locale.ROOT,
                 "%s, %d in flight%s: %.0f/s, p50 %.2f ms, p99 %.2f ms",
-                JsonReport.name(options.workload()),
-                options.inFlight(),
+                result.workload(),
+                result.inFlight(),
                 rate,
                 result.perSecond(),
-                result.latencies().p50().toNanos() / 1e6,
-                result.latencies().p99().toNanos() / 1e6);
+                result.latencyUs().p50() / 1e3,
+                result.latencyUs().p99() / 1e3);
     }
 }
