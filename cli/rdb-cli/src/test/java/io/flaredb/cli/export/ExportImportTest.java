@@ -35,6 +35,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @SuppressWarnings("NullAway.Init")
 class ExportImportTest {
@@ -271,6 +273,21 @@ class ExportImportTest {
         assertThat(run("{\"format\":2}\n" + line("raw", "a", "1"), "import").err())
                 .contains("from a newer release", "nothing was imported");
         assertThat(db.raw().count(KeyRange.ALL)).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "{'space':'cas','key':'k','key_base64':null,'value':'v','ttl_ms':3600000}",
+                "{'space':'cas','key':'k','value':'v','ttl_ms':3600000.0}",
+                "{\n  'space': 'cas',\n  'key': 'k',\n  'value': 'v',\n  'ttl_ms': 3600000\n}\n",
+                "[{'space':'cas','key':'k','value':'v','ttl_ms':3600000}]"
+            })
+    void importsWhatJqAndDataFramesWrite(String input) {
+        CliRun run = run(input.replace('\'', '"'), "import");
+
+        assertThat(run.exitCode()).as(run.err()).isZero();
+        assertThat(run("", "export").out()).contains("\"key\":\"k\",\"value\":\"v\",\"ttl_ms\":");
     }
 
     @Test
