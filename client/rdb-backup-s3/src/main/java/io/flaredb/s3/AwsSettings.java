@@ -1,16 +1,43 @@
 package io.flaredb.s3;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.flaredb.client.RequestRejectedException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Optional;
 import software.amazon.awssdk.core.SdkSystemSetting;
 import software.amazon.awssdk.profiles.ProfileFile;
+import software.amazon.awssdk.profiles.ProfileFileLocation;
 import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
 
 /** The profiles of the AWS configuration files, and the name of the selected one. */
 record AwsSettings(ProfileFile profiles, String profileName) {
     static AwsSettings load() {
+        ProfileFile.Aggregator files = ProfileFile.aggregator();
+        ProfileFileLocation.credentialsFileLocation()
+                .ifPresent(file -> files.addFile(read(file, ProfileFile.Type.CREDENTIALS)));
+        ProfileFileLocation.configurationFileLocation()
+                .ifPresent(file -> files.addFile(read(file, ProfileFile.Type.CONFIGURATION)));
         return new AwsSettings(
-                ProfileFile.defaultProfileFile(),
-                ProfileFileSystemSetting.AWS_PROFILE.getStringValueOrThrow());
+                files.build(), ProfileFileSystemSetting.AWS_PROFILE.getStringValueOrThrow());
+    }
+
+    /**
+     * The SDK names no file in its errors. Its clients read the files again, so all must be valid.
+     */
+    private static ProfileFile read(Path file, ProfileFile.Type type) {
+        try {
+            String text = new String(Files.readAllBytes(file), UTF_8);
+            if (text.startsWith("\uFEFF")) {
+                throw new IOException(
+                        "the AWS SDK rejects its byte order mark; save it without one");
+            }
+            return ProfileFile.builder().content(text).type(type).build();
+        } catch (IOException | IllegalArgumentException | IllegalStateException e) {
+            throw new RequestRejectedException("cannot read " + file + ": " + e.getMessage(), e);
+        }
     }
 
     /** Returns a system property or environment variable of the SDK, unless it is blank. */

@@ -1,6 +1,9 @@
 package io.flaredb.s3;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
 import io.flaredb.client.RequestRejectedException;
+import java.io.ByteArrayInputStream;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -11,11 +14,19 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 
 /** The trusted CAs of a file. The Java SDK ignores the standard settings that name it. */
 record CaBundle(List<Certificate> certificates) {
+    /** Far above the bundle of all public CAs. */
+    private static final int MAX_BYTES = 64 << 20;
+
+    private static final Pattern PRIVATE_KEY =
+            Pattern.compile(
+                    "(?s)-----BEGIN ([A-Z ]*PRIVATE KEY|EC PARAMETERS)-----.*?-----END \\1-----");
+
     static Optional<CaBundle> of(AwsSettings settings) {
         String variable = System.getenv("AWS_CA_BUNDLE");
         return variable != null && !variable.isEmpty()
@@ -26,7 +37,11 @@ record CaBundle(List<Certificate> certificates) {
     }
 
     private static CaBundle read(String setting, String file) {
-        try (InputStream in = new FileInputStream(file)) {
+        try (InputStream content = new FileInputStream(file)) {
+            String text = new String(content.readNBytes(MAX_BYTES), ISO_8859_1);
+            var in =
+                    new ByteArrayInputStream(
+                            PRIVATE_KEY.matcher(text).replaceAll("").getBytes(ISO_8859_1));
             List<Certificate> certificates =
                     List.copyOf(CertificateFactory.getInstance("X.509").generateCertificates(in));
             if (certificates.isEmpty()) {

@@ -16,12 +16,16 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
+import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
+import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProviderChain;
+import software.amazon.awssdk.auth.credentials.AwsSessionCredentials;
 import software.amazon.awssdk.auth.credentials.ContainerCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.EnvironmentVariableCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.InstanceProfileCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider;
+import software.amazon.awssdk.auth.credentials.StaticCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.SystemPropertyCredentialsProvider;
 import software.amazon.awssdk.core.exception.SdkClientException;
 import software.amazon.awssdk.profiles.ProfileProperty;
@@ -125,7 +129,10 @@ record CredentialsSelector(
     private Optional<AwsCredentialsProvider> sourceOf(AwsSettings profile, Set<String> visited) {
         return profile.property(ProfileProperty.SOURCE_PROFILE)
                 .map(profile::withProfile)
-                .map(source -> roleOf(source, visited).orElseGet(() -> keyOf(source)))
+                .map(source ->
+                        source.equals(profile)
+                                ? ownKey(profile)
+                                : roleOf(source, visited).orElseGet(() -> keyOf(source)))
                 .or(() ->
                         profile.property(ProfileProperty.CREDENTIAL_SOURCE)
                                 .map(name -> namedSource(name, profile)));
@@ -178,6 +185,22 @@ record CredentialsSelector(
                 .profileFile(profile.profiles())
                 .profileName(profile.profileName())
                 .build();
+    }
+
+    /** Returns the access key of a profile that names itself as the source of its role. */
+    private static AwsCredentialsProvider ownKey(AwsSettings profile) {
+        String id = profile.property(ProfileProperty.AWS_ACCESS_KEY_ID).orElse(null);
+        String secret = profile.property(ProfileProperty.AWS_SECRET_ACCESS_KEY).orElse(null);
+        if (id == null || secret == null) {
+            throw SdkClientException.create(
+                    "the profile %s is its own source_profile, but has no access key"
+                            .formatted(profile.profileName()));
+        }
+        return StaticCredentialsProvider.create(
+                profile.property(ProfileProperty.AWS_SESSION_TOKEN)
+                        .<AwsCredentials>map(
+                                token -> AwsSessionCredentials.create(id, secret, token))
+                        .orElseGet(() -> AwsBasicCredentials.create(id, secret)));
     }
 
     private static AwsCredentialsProvider container() {

@@ -21,6 +21,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class S3RoleTest {
     private static final String ROLE = "arn:aws:iam::123456789012:role/";
     private static final String TOKEN = "token-of-the-service-account";
+    private static final String KEY = "aws_access_key_id = user\naws_secret_access_key = secret\n";
 
     @AutoClose private final FakeS3 server;
     @AutoClose private final FakeS3 proxy;
@@ -113,6 +114,42 @@ class S3RoleTest {
 
         assertThat(program.run(WRITE)).isEqualTo("done");
         assertThat(server.requests.getFirst().header("Authorization")).contains("Credential=user/");
+    }
+
+    @Test
+    void assumesARoleWithTheKeyOfTheSameProfile() throws IOException {
+        program.with("AWS_ENDPOINT_URL", endpoint)
+                .with("AWS_CA_BUNDLE", ca)
+                .withConfig(
+                        "[default]\nsource_profile = default\nrole_arn = " + ROLE + "own\n" + KEY);
+
+        assertThat(program.run(WRITE)).isEqualTo("done");
+        assertThat(server.requests.getFirst().header("Authorization")).contains("Credential=user/");
+        assertThat(server.requests.getLast().header("Authorization")).contains("Credential=own/");
+    }
+
+    @Test
+    void namesTheByteOrderMarkOfAProfile() throws IOException {
+        Path file =
+                Files.writeString(token.resolveSibling("credentials"), "\uFEFF[default]\n" + KEY);
+
+        assertThat(program.run(WRITE)).contains(file + ": ", "byte order mark");
+    }
+
+    @Test
+    void namesTheFileOfAnInvalidProfile() throws IOException {
+        program.withConfig("region = moon-1");
+
+        assertThat(program.run(WRITE)).contains(token.resolveSibling("config") + ": ", "line 1");
+    }
+
+    @Test
+    void ignoresAPrivateKeyInTheCaBundle() throws IOException {
+        String key = "-----BEGIN EC PRIVATE KEY-----\nMAA=\n-----END EC PRIVATE KEY-----\n";
+        Path bundle = Files.writeString(ca.resolveSibling("both.pem"), key + Files.readString(ca));
+        withWebIdentity().with("AWS_ENDPOINT_URL", endpoint).with("AWS_CA_BUNDLE", bundle);
+
+        assertThat(program.run(WRITE)).isEqualTo("done");
     }
 
     @ParameterizedTest
