@@ -198,7 +198,7 @@ final class PdResponses {
                 "placement driver at "
                         + address
                         + (clusterExists
-                                ? " has no data of the existing cluster; start the PD members, or run 'flaredb recover pd' if a majority of them is lost"
+                                ? " has no data of the existing cluster; start the PD members with their data directories, or run 'flaredb recover pd' if a majority of them is lost"
                                 : " belongs to no cluster yet; run flaredb init to create one, or 'flaredb recover pd' if an existing cluster has lost its PD data"),
                 true);
     }

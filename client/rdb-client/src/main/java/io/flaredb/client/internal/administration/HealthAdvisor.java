@@ -7,6 +7,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RegionInfo.Health;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.spi.MemberProbe;
+import io.flaredb.client.internal.spi.MemberProbe.Result;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -43,16 +44,13 @@ final class HealthAdvisor {
 
     /** Explains why the placement driver has no leader. */
     static Advice withoutPd(List<MemberProbe> members) {
-        List<String> up =
-                members.stream().filter(MemberProbe::isUp).map(MemberProbe::address).toList();
-        List<String> down =
-                members.stream().filter(each -> !each.isUp()).map(MemberProbe::address).toList();
+        List<String> up = addressesWith(Result.UP, members);
         String running = "%d of its %d members".formatted(up.size(), members.size());
         String risk =
                 "new clients and timestamps fail, and so does every region without a majority; "
                         + NOTHING_LOST;
         int missing = -spare(up.size(), members.size());
-        if (missing <= 0 || down.isEmpty()) {
+        if (missing <= 0 || members.isEmpty()) {
             return new Advice(
                     "the placement driver has no working leader, although %s respond"
                             .formatted(running),
@@ -63,32 +61,54 @@ final class HealthAdvisor {
                                     .formatted(list(up))),
                     OPERATE + "what-happens-when-a-component-fails");
         }
+        List<String> silent = addressesWith(Result.SILENT, members);
+        List<String> empty = addressesWith(Result.WIPED, members);
+        List<String> causes = new ArrayList<>();
+        List<String> steps = new ArrayList<>();
+        if (!silent.isEmpty()) {
+            causes.add(subject(silent) + " not responding");
+            steps.add(
+                    "start %s with the existing data directory, or repair the network; %s"
+                            .formatted(
+                                    list(silent),
+                                    missing >= silent.size()
+                                            ? "this loses nothing"
+                                            : missing + " of them restores the majority"));
+        }
+        if (!empty.isEmpty()) {
+            causes.add(subject(empty) + " running without the cluster's data");
+            steps.addFirst(
+                    "check the --data-dir and the mount of %s, and restart with the existing data directory; a relative path depends on the working directory"
+                            .formatted(list(empty)));
+        }
+        steps.add(
+                "only if their disks are lost for good, follow the guide; 'flaredb recover pd --endpoints %s' names the stores to declare lost, and changes nothing; a recovery can lose writes"
+                        .formatted(up.isEmpty() ? "SURVIVOR" : up.getFirst()));
         return new Advice(
-                "%s not responding, so the placement driver has only %s and no majority"
-                        .formatted(subject(down), running),
+                "%s, so the placement driver has only %s and no majority"
+                        .formatted(list(causes), running),
                 risk,
-                List.of(
-                        "start %s with the existing data directory, or repair the network; %s"
-                                .formatted(
-                                        list(down),
-                                        missing == down.size()
-                                                ? "this loses nothing"
-                                                : missing + " of them restores the majority"),
-                        "only if their disks are lost for good, follow the guide; 'flaredb recover pd --endpoints %s' names the stores to declare lost, and changes nothing; a recovery can lose writes"
-                                .formatted(up.isEmpty() ? "SURVIVOR" : up.getFirst())),
+                steps,
                 RECOVER + "rebuild-a-lost-pd");
+    }
+
+    private static List<String> addressesWith(Result result, List<MemberProbe> members) {
+        return members.stream()
+                .filter(member -> member.result() == result)
+                .map(MemberProbe::address)
+                .toList();
     }
 
     /** Returns the advice for a cluster whose placement driver has a leader. */
     List<Advice> advise() {
         List<Advice> advice = new ArrayList<>();
-        List<StoreInfo> down = stopped.stream().filter(each -> !isSuperseded(each)).toList();
+        List<StoreInfo> down = stopped.stream().filter(each -> !isReplaced(each)).toList();
         if (!down.isEmpty()) {
             advice.add(aboutStopped(down));
         }
         stopped.stream()
-                .filter(HealthAdvisor::isSuperseded)
-                .map(this::aboutSuperseded)
+                .filter(HealthAdvisor::isReplaced)
+                .map(this::aboutReplaced)
                 .forEach(advice::add);
         members.stream()
                 .filter(member -> !member.isUp())
@@ -113,7 +133,7 @@ final class HealthAdvisor {
         String situation = subject(names(down)) + " not responding";
         String start =
                 "start %s with the existing data directory, or repair the network"
-                        .formatted(list(down.stream().map(StoreInfo::address).toList()));
+                        .formatted(list(down.stream().map(HealthAdvisor::whereToStart).toList()));
         List<RegionInfo> lost =
                 affected()
                         .filter(region ->
@@ -139,9 +159,6 @@ final class HealthAdvisor {
                                     .formatted(lostStores)),
                     RECOVER + "recover-regions-that-have-lost-their-majority");
         }
-        String remove =
-                "'flaredb store remove %s'"
-                        .formatted(down.size() == 1 ? id(down.getFirst()) : "ID");
         return new Advice(
                 situation,
                 nextFailure(),
@@ -150,19 +167,35 @@ final class HealthAdvisor {
                                 + (isFragile()
                                         ? "; until then, do not stop or upgrade another node"
                                         : ""),
-                        affected().findAny().isEmpty()
-                                ? "if it will not return, run " + remove
-                                : "if the disk is lost, start it at the same address with an empty data directory (flaredb node also needs --replace), and run %s when the replicas have been copied"
-                                        .formatted(remove)),
+                        withoutReturn(down)),
                 OPERATE + "replace-a-failed-store");
     }
 
-    /** Returns whether another store has taken over the replicas or the address of a store. */
-    private static boolean isSuperseded(StoreInfo store) {
-        return store.replacedBy().isPresent() || store.address().isEmpty();
+    /** A store has no address after another one, which has its own data, has moved there. */
+    private static String whereToStart(StoreInfo store) {
+        return store.address().isEmpty()
+                ? "store " + id(store) + " at a free address"
+                : store.address();
     }
 
-    private Advice aboutSuperseded(StoreInfo store) {
+    private String withoutReturn(List<StoreInfo> down) {
+        String id = down.size() == 1 ? id(down.getFirst()) : "ID";
+        if (affected().findAny().isEmpty()) {
+            return "if it will not return, run 'flaredb store remove %s'".formatted(id);
+        }
+        if (down.stream().anyMatch(store -> store.address().isEmpty())) {
+            return "if the disk is lost, add a node, and run 'flaredb store decommission %s'"
+                    .formatted(id);
+        }
+        return "if the disk is lost, start it at the same address with an empty data directory (flaredb node also needs --replace), and run 'flaredb store remove %s' when the replicas have been copied"
+                .formatted(id);
+    }
+
+    private static boolean isReplaced(StoreInfo store) {
+        return store.replacedBy().isPresent();
+    }
+
+    private Advice aboutReplaced(StoreInfo store) {
         return new Advice(
                 "store %s has stopped, and another store has taken its place".formatted(id(store)),
                 nextFailure(),
@@ -246,7 +279,13 @@ final class HealthAdvisor {
 
     private static List<String> names(List<StoreInfo> stores) {
         return stores.stream()
-                .map(store -> store.address() + " (store " + id(store) + ")")
+                .map(store ->
+                        "%s (store %s)"
+                                .formatted(
+                                        store.address().isEmpty()
+                                                ? "without an address"
+                                                : store.address(),
+                                        id(store)))
                 .toList();
     }
 

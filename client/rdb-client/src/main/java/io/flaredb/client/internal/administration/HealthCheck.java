@@ -83,7 +83,7 @@ final class HealthCheck {
         String name = title + member.address();
         return switch (member.result()) {
             case SILENT -> Optional.of(name + " does not respond");
-            case WIPED -> Optional.of(name + " has lost the data of its PD member");
+            case WIPED -> Optional.of(name + " is running without the data of its PD member");
             case UP ->
                     Optional.of(member.impairment())
                             .filter(reason -> !reason.isEmpty())

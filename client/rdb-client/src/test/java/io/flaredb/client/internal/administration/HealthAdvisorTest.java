@@ -11,6 +11,7 @@ import io.flaredb.client.admin.ServerVersion;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.client.internal.spi.MemberProbe.Result;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -76,16 +77,29 @@ class HealthAdvisorTest {
     }
 
     @Test
-    void storeThatHasLostItsAddressIsNotRestartedButCountsAsLost() {
+    void storesThatHaveLostTheirAddressesAreStartedAtOthers() {
         List<Advice> advice =
                 advise(
                         members(3),
-                        List.of(store(4), store(5, "")),
+                        List.of(store(4, ""), store(5, "")),
                         region(Health.UNAVAILABLE, 1, 4, 5));
 
-        assertThat(advice.getFirst().steps().getFirst()).startsWith("start db4:1 with");
+        assertThat(advice).hasSize(1);
+        assertThat(advice.getFirst().risk()).contains("are unavailable");
+        assertThat(advice.getFirst().steps().getFirst())
+                .startsWith("start store 4 at a free address and store 5 at a free address with");
         assertThat(advice.getFirst().steps().getLast()).contains("--lost-stores 4,5'");
-        assertThat(advice.getLast().situation()).startsWith("store 5 has stopped");
+    }
+
+    @Test
+    void storeWithoutAnAddressAndADiskIsNotReplacedAtItsAddress() {
+        Advice advice =
+                advise(members(3), List.of(store(3, "")), region(Health.UNDER_REPLICATED, 1, 2, 3))
+                        .getFirst();
+
+        assertThat(advice.situation())
+                .isEqualTo("node without an address (store 3) is not responding");
+        assertThat(advice.steps().getLast()).startsWith("if the disk is lost, add a node");
     }
 
     @Test
@@ -95,6 +109,20 @@ class HealthAdvisorTest {
                         .getFirst();
 
         assertThat(advice.toString()).doesNotContain("recover");
+    }
+
+    @Test
+    void nodeOnAnEmptyDirectoryIsRestartedWithItsOwn() {
+        List<MemberProbe> members = new ArrayList<>(members(2, 2));
+        members.add(new MemberProbe(3, "db3:1", Result.WIPED, ""));
+
+        Advice advice = HealthAdvisor.withoutPd(members);
+
+        assertThat(advice.situation())
+                .startsWith(
+                        "node db2:1 is not responding and node db3:1 is running without the cluster's data");
+        assertThat(advice.steps().getFirst())
+                .startsWith("check the --data-dir and the mount of db3:1");
     }
 
     @Test
