@@ -36,7 +36,7 @@ import { ValueField, contentOf, valueOf } from "./value-field.js";
  * @property {Entry} base the state that a write expects
  * @property {string} key
  * @property {Content} content
- * @property {string} ttl in seconds; empty to keep the expiry
+ * @property {string} ttl as typed; empty to keep the expiry
  * @property {Entry} [conflict] the key's state, if it is no longer the base
  * @property {Failure} [failure]
  */
@@ -98,12 +98,26 @@ function hasValue(content, value) {
   }
 }
 
+/** A field of type number would drop the letters of "1h" without a word, and the key would expire after a second. */
+const TTL_SYNTAX = String.raw` *(\d+ *|(\d+ *([dDhHsS]|min|m) *)+)`;
+const SECONDS_PER_UNIT = new Map(Object.entries({ d: 86_400, h: 3_600, m: 60 }));
+
+/**
+ * Returns the seconds of a TTL such as "90" or "1h30m", or NaN.
+ * @param {string} ttl
+ */
+function secondsOf(ttl) {
+  if (!new RegExp(`^${TTL_SYNTAX}$`).test(ttl)) return NaN;
+  const parts = [...ttl.toLowerCase().matchAll(/(\d+) *([dhm]?)/g)];
+  return parts.reduce((sum, [, count, unit]) => sum + Number(count) * (SECONDS_PER_UNIT.get(unit) ?? 1), 0);
+}
+
 /**
  * Returns whether saving would change the key.
  * @param {Draft} draft
  */
 function changesKey({ base, content, ttl }) {
-  const changesExpiry = ttl !== "" && (Number(ttl) !== 0 || base.ttl !== undefined || Boolean(base.lease));
+  const changesExpiry = ttl !== "" && (secondsOf(ttl) !== 0 || base.ttl !== undefined || Boolean(base.lease));
   return !base.exists || changesExpiry || !hasValue(content, base.value);
 }
 
@@ -150,7 +164,7 @@ async function write(operation, space, { base, key, content, ttl }) {
     key: unescapeBytes(key),
     version: base.version,
     value: value?.start,
-    ttlSeconds: ttl === "" ? null : Number(ttl),
+    ttlSeconds: ttl === "" ? null : secondsOf(ttl),
     lease: base.exists ? null : base.lease,
   });
   if (!result.conflict) return undefined;
@@ -233,8 +247,11 @@ function TtlField({ draft: { base, ttl }, onChange }) {
   const type = (/** @type {{target: HTMLInputElement}} */ event) => onChange(event.target.value);
   return html`
     <label>
-      TTL in seconds
-      <input type="number" min="0" required=${required} placeholder=${hint} value=${ttl} onInput=${type} />
+      TTL, in seconds or such as 1h30m
+      <input
+        name="ttl" pattern=${TTL_SYNTAX} title="Whole seconds, or whole numbers with the units d, h, m and s"
+        required=${required} placeholder=${hint} value=${ttl} onInput=${type}
+      />
     </label>`;
 }
 

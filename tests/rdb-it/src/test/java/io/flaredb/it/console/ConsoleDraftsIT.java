@@ -108,11 +108,11 @@ class ConsoleDraftsIT extends ConsoleFixture {
     @Test
     void tellsAFailedSaveFromOneWithAnUnknownOutcome() {
         typeDraft();
-        browser.type("[type=number]", "2000000000");
+        browser.type("[name=ttl]", "2000000000");
         saveAnyway();
         browser.awaitText("Saving failed; nothing was changed");
 
-        browser.type("[type=number]", Keys.BACK_SPACE.toString());
+        browser.type("[name=ttl]", Keys.BACK_SPACE.toString());
         browser.script(
                 """
                 const send = fetch;

@@ -11,6 +11,9 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.openqa.selenium.Keys;
 
 /** Creates, changes and deletes keys in the console. */
@@ -118,7 +121,7 @@ class ConsoleEditorIT extends ConsoleFixture {
             browser.sendKeys("textarea", Keys.chord(Keys.CONTROL, "a"), Keys.DELETE, UNDO);
             browser.toggle("Hexadecimal");
             browser.toggle("Hexadecimal");
-            browser.type("[type=number]", "0");
+            browser.type("[name=ttl]", "0");
             finishWith("Save");
             assertThat(stored("same")).isEqualTo(new VersionedValue(version, value));
         }
@@ -156,16 +159,40 @@ class ConsoleEditorIT extends ConsoleFixture {
             browser.type("textarea", "mine");
             browser.press("Create");
             browser.press("Continue from version " + stored("service").version());
-            browser.type("[type=number]", "60");
+            browser.type("[name=ttl]", "60");
             browser.press("Save");
             browser.awaitPattern("[role=alertdialog]", "registration.*detaches");
-            browser.type("[type=number]", Keys.BACK_SPACE.toString());
+            browser.type("[name=ttl]", Keys.BACK_SPACE.toString());
             browser.press("Save");
             finishWith("Save anyway");
 
             assertThat(stored("service").value()).isEqualTo(utf8("mine"));
             assertThat(stored("service").lease()).isEqualTo(lease);
         }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"7200, PT2H", "1h, PT1H", "7d, P7D", "1h30m, PT1H30M", "' 1 H 55 min ', PT1H55M"})
+    void readsTheUnitsOfATtl(String typed, Duration ttl) {
+        db.cas().put(utf8("ttl"), utf8("value"));
+        browser.open(url + "#keys?key=ttl");
+        browser.type("[name=ttl]", typed);
+        finishWith("Save");
+
+        assertThat(stored("ttl").ttl().orElseThrow()).isBetween(ttl.dividedBy(2), ttl);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"1w", "500ms", "1,000", "1.5h", "1h30", "-1"})
+    void doesNotSaveATtlThatItCannotRead(String typed) {
+        db.cas().put(utf8("ttl"), utf8("value"));
+        browser.open(url + "#keys?key=ttl");
+        browser.type("[name=ttl]", typed);
+        browser.press("Save");
+
+        browser.awaitCount("[name=ttl]:user-invalid", 1);
+        browser.awaitValue("[name=ttl]", typed);
+        assertThat(stored("ttl").ttl()).isEmpty();
     }
 
     @Test
