@@ -53,11 +53,11 @@ done
 
 # jdeps finds the modules that classes refer to. Only features of libraries that FlareDB does not use need
 # java.desktop, for JavaBeans. The other modules provide DNS lookups through JNDI, and the diagnostic tools for
-# operators: jcmd, Flight Recorder and remote JMX.
+# operators: jcmd, Flight Recorder, remote JMX, and Java agents that export metrics.
 modules=$("$tools/jdeps" --list-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
 modules=$(grep -Eo '^ *(java|jdk)\.[a-z.]+' <<<"$modules" | grep -v java.desktop | tr -d ' ' | tr '\n' ,)
-modules+=jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
+modules+=jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent,java.instrument,jdk.httpserver,java.net.http
 "$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
     --output "$stage/runtime"
 

@@ -42,6 +42,12 @@ class ServerLauncherTest {
     }
 
     @Test
+    void leavesTheCodeCacheToAUserWhoSizesIt() {
+        assertThat(withFlags("FLAREDB_JAVA_OPTS", "-XX:InitialCodeCacheSize=128m"))
+                .doesNotContain("ReservedCodeCacheSize");
+    }
+
+    @Test
     void warnsAboutAContainerThatIsTooSmall() {
         script(256, Map.of(), "node");
 

@@ -22,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
@@ -36,6 +37,10 @@ import picocli.CommandLine;
 final class DevCluster implements AutoCloseable {
     /** A string, because a class literal would make the packages cyclic. */
     private static final String MAIN_CLASS = "io.flaredb.cli.Main";
+
+    /** The flags of JMX and of the debugger, whose ports this process has taken. */
+    private static final Pattern OPENS_PORT =
+            Pattern.compile("(-Dcom\\.sun\\.management\\.|-agentlib:jdwp|-Xrunjdwp).*");
 
     private final CliEnvironment environment;
     private final List<ChildProcess> nodes = new ArrayList<>();
@@ -55,7 +60,9 @@ final class DevCluster implements AutoCloseable {
         command.addAll(arguments);
         ProcessBuilder builder = new ProcessBuilder(command);
         // The JVM flags on the command line already include these.
-        builder.environment().keySet().removeAll(List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS"));
+        builder.environment()
+                .keySet()
+                .removeAll(List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS"));
         // The arguments include the settings that apply to the node.
         builder.environment().remove(Configuration.VARIABLE);
         ConfigKey.of(new CommandLine(NodeCommand.class).getCommandSpec())
@@ -82,6 +89,7 @@ final class DevCluster implements AutoCloseable {
         List<String> command = new ArrayList<>();
         command.add(java);
         command.addAll(ManagementFactory.getRuntimeMXBean().getInputArguments());
+        command.removeIf(OPENS_PORT.asMatchPredicate());
         command.add("-cp");
         command.add(System.getProperty("java.class.path"));
         command.add(MAIN_CLASS);

@@ -92,7 +92,13 @@ public final class ServerJvm {
     }
 
     private void saveNativeMemory() {
-        add("-XX:ReservedCodeCacheSize=" + (32 + mebibytes / 16) + "m");
+        if (!user.sets(
+                "InitialCodeCacheSize",
+                "NonNMethodCodeHeapSize",
+                "NonProfiledCodeHeapSize",
+                "ProfiledCodeHeapSize")) {
+            add("-XX:ReservedCodeCacheSize=" + (32 + mebibytes / 16) + "m");
+        }
         // At its preferred address, 33 MiB more of the class cache stay unmodified, so the kernel
         // can reclaim them.
         flags.add("-XX:+UnlockDiagnosticVMOptions");

@@ -167,6 +167,25 @@ class DevNodesIT {
         }
     }
 
+    @Test
+    @Tag("full")
+    void keepsThePortsOfJmxAndTheDebuggerFromItsNodes() {
+        String flags =
+                """
+                -Dcom.sun.management.jmxremote.port=%s
+                -Dcom.sun.management.jmxremote.host=127.0.0.1
+                -Dcom.sun.management.jmxremote.authenticate=false
+                -agentlib:jdwp=transport=dt_socket,server=y,suspend=n,quiet=y,address=%s
+                """
+                        .formatted(PortAllocator.address().split(":")[1], PortAllocator.address());
+
+        try (FlareProcess dev = dev(Map.of("FLAREDB_JAVA_OPTS", flags), "127.0.0.1:0")) {
+            dev.awaitReady();
+
+            assertThat(rows(dev)).hasSize(3);
+        }
+    }
+
     private FlareProcess dev(String address, String... extraArguments) {
         return dev(Map.of(), address, extraArguments);
     }

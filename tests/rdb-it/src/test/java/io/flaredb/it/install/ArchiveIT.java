@@ -109,6 +109,42 @@ class ArchiveIT {
                 .contains("io.flaredb.cli.Main source: shared objects file");
     }
 
+    /** The agent uses the JDK's HTTP server, as exporters of metrics do. */
+    @Test
+    void runsAJavaAgent() throws IOException {
+        Path source =
+                Files.writeString(
+                        directory.resolve("Agent.java"),
+                        """
+                        public class Agent {
+                            public static void premain(String argument) {
+                                System.err.println(com.sun.net.httpserver.HttpServer.class);
+                            }
+                        }
+                        """);
+        Path manifest = Files.writeString(directory.resolve("manifest"), "Premain-Class: Agent\n");
+        String jar = directory.resolve("agent.jar").toString();
+        Path tools = Path.of(System.getProperty("java.home"), "bin");
+        run(List.of(tools + "/javac", source.toString()));
+        run(
+                List.of(
+                        tools + "/jar",
+                        "cfm",
+                        jar,
+                        manifest.toString(),
+                        "-C",
+                        directory.toString(),
+                        "Agent.class"));
+
+        ProcessResult help =
+                FlareProcess.start(
+                                flaredb("-javaagent:" + jar, List.of("node", "--help")), Map.of())
+                        .awaitExit();
+
+        assertThat(help.stderr()).isEqualTo("class com.sun.net.httpserver.HttpServer");
+        assertThat(help.exitCode()).isZero();
+    }
+
     /** Covers the JDK modules and native libraries that TLS, HTTP, metrics and logging need. */
     @Test
     void runsASecureServerWithoutATemporaryDirectory() throws IOException {
