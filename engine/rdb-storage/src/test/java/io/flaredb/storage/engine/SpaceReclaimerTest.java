@@ -84,7 +84,7 @@ class SpaceReclaimerTest {
         reclaim();
         List<Path> waiting = sstFiles();
         reclaim();
-        assertThat(sstFiles()).isEqualTo(waiting);
+        assertNoFileWrittenSince(waiting);
 
         try (var ignored = engine.pin()) {
             older.close();
@@ -169,7 +169,7 @@ class SpaceReclaimerTest {
 
         reclaim();
 
-        assertThat(sstFiles()).isEqualTo(before);
+        assertNoFileWrittenSince(before);
     }
 
     @Test
@@ -306,6 +306,11 @@ class SpaceReclaimerTest {
             writes.accept(batch);
             batch.commit();
         }
+    }
+
+    /** RocksDB can delete the inputs of a compaction after its caller has returned. */
+    private void assertNoFileWrittenSince(List<Path> earlier) throws IOException {
+        assertThat(sstFiles()).isNotEmpty().isSubsetOf(earlier);
     }
 
     private List<Path> sstFiles() throws IOException {
