@@ -51,8 +51,8 @@ done
 # from native/, so FlareDB needs no writable or executable temporary directory for them.
 "$tools/java" scripts/RepackJars.java "$stage/native" "$netty_arch" "$stage"/lib/*.jar
 
-# jdeps finds the modules that classes refer to. Only features of libraries that FlareDB does not use need
-# java.desktop, for JavaBeans. The other modules provide DNS lookups through JNDI, and the diagnostic tools for
+# jdeps finds the modules that classes refer to. java.desktop is omitted: only unused JavaBeans support in
+# libraries needs it. The added modules provide DNS lookups through JNDI, and the diagnostic tools for
 # operators: jcmd, Flight Recorder, remote JMX, and Java agents that export metrics.
 modules=$("$tools/jdeps" --list-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"

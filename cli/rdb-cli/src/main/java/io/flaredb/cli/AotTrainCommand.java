@@ -85,7 +85,7 @@ final class AotTrainCommand implements Callable<Integer> {
         return ExitCode.OK.number();
     }
 
-    /** Names no file: every command loads the whole cache, and the TOML parser would add 7%. */
+    /** Passes no --config: the TOML parser would enlarge the cache that every command loads. */
     private void trainLauncher() {
         var _ = ServerLauncher.script(CliEnvironment.of(spec), MachineResources.current(), "node");
     }

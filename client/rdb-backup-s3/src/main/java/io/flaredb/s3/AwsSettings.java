@@ -25,7 +25,8 @@ record AwsSettings(ProfileFile profiles, String profileName) {
     }
 
     /**
-     * The SDK names no file in its errors. Its clients read the files again, so all must be valid.
+     * Adds the file's name to the SDK's errors. Skipping a byte order mark here would not help,
+     * because the SDK's clients read the file again.
      */
     private static ProfileFile read(Path file, ProfileFile.Type type) {
         try {

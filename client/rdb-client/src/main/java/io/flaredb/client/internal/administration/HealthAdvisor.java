@@ -167,18 +167,18 @@ final class HealthAdvisor {
                                 + (isFragile()
                                         ? "; until then, do not stop or upgrade another node"
                                         : ""),
-                        withoutReturn(down)),
+                        stepIfLost(down)),
                 OPERATE + "replace-a-failed-store");
     }
 
-    /** A store has no address after another one, which has its own data, has moved there. */
+    /** A stopped store loses its address when another existing store registers with it. */
     private static String whereToStart(StoreInfo store) {
         return store.address().isEmpty()
                 ? "store " + id(store) + " at a free address"
                 : store.address();
     }
 
-    private String withoutReturn(List<StoreInfo> down) {
+    private String stepIfLost(List<StoreInfo> down) {
         String id = down.size() == 1 ? id(down.getFirst()) : "ID";
         if (affected().findAny().isEmpty()) {
             return "if it will not return, run 'flaredb store remove %s'".formatted(id);
