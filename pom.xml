@@ -17,6 +17,7 @@
 
   <modules>
     <module>protocol/rdb-bytes</module>
+    <module>protocol/rdb-runtime</module>
     <module>protocol/rdb-proto</module>
     <module>protocol/rdb-net</module>
     <module>client/rdb-client</module>
@@ -124,6 +125,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-bytes</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-runtime</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

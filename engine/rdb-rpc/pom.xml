@@ -22,6 +22,10 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-runtime</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-proto</artifactId>
     </dependency>
     <dependency>

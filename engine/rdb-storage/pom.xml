@@ -21,6 +21,10 @@
       <artifactId>rdb-bytes</artifactId>
     </dependency>
     <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-runtime</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.rocksdb</groupId>
       <artifactId>rocksdbjni</artifactId>
     </dependency>

@@ -67,6 +67,7 @@
                     requires io.flaredb.proto;
                     requires io.flaredb.raft;
                     requires io.flaredb.rpc;
+                    requires io.flaredb.runtime;
                     requires io.flaredb.server;
                     requires io.flaredb.storage;
 

@@ -28,13 +28,21 @@ import picocli.CommandLine.UnmatchedArgumentException;
  * Reports a command's failure on stderr, as one line of text or one JSON object, and selects the
  * exit code.
  */
-record ErrorReporter(PrintStream err, boolean json) {
+final class ErrorReporter {
     private static final String DASH_HINT = "put -- before a key or value that starts with a dash";
 
     private static final String ENCODING_HINT =
             "use --encoding hex or base64 for a key or value that starts with a dash";
 
     private static final String FILE_HINT = "put ./ before a file name that starts with a dash";
+
+    private final PrintStream err;
+    private final boolean json;
+
+    ErrorReporter(PrintStream err, boolean json) {
+        this.err = err;
+        this.json = json;
+    }
 
     record ErrorJson(String error, String message) {}
 

@@ -38,12 +38,23 @@ import software.amazon.awssdk.utils.SdkAutoCloseable;
 /**
  * Selects the source of credentials in the order of the SDK's default chain. That chain cannot be
  * used, because its STS clients accept no CA, proxy or endpoint.
- *
- * @param stsClients creates an STS client that signs with the given credentials
  */
-record CredentialsSelector(
-        AwsSettings settings, Function<AwsCredentialsProvider, StsClient> stsClients) {
+final class CredentialsSelector {
     private static final String DEFAULT_SESSION_NAME = "flaredb-backup";
+
+    private final AwsSettings settings;
+    private final Function<AwsCredentialsProvider, StsClient> stsClients;
+
+    /**
+     * Creates the service.
+     *
+     * @param stsClients creates an STS client that signs with the given credentials
+     */
+    CredentialsSelector(
+            AwsSettings settings, Function<AwsCredentialsProvider, StsClient> stsClients) {
+        this.settings = settings;
+        this.stsClients = stsClients;
+    }
 
     /** Returns a provider that has delivered credentials. The caller closes it. */
     AwsCredentialsProvider select() {

@@ -2,12 +2,12 @@ package io.flaredb.kv;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.SessionCache;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;

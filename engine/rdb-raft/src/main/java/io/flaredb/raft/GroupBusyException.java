@@ -1,6 +1,6 @@
 package io.flaredb.raft;
 
-import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.runtime.RejectionReason;
 
 /**
  * Indicates that the group is temporarily unable to accept the operation, for example because its

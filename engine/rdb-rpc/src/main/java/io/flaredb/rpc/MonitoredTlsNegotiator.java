@@ -16,8 +16,15 @@ import io.grpc.netty.shaded.io.netty.util.AsciiString;
  * Gives each connection of a gRPC channel a {@link PeerTrustMonitor}. It uses gRPC's internal API,
  * because a channel factory requires that the channel has its own event loops.
  */
-record MonitoredTlsNegotiator(ProtocolNegotiator tls, TlsFiles files)
-        implements ProtocolNegotiator {
+final class MonitoredTlsNegotiator implements ProtocolNegotiator {
+    private final ProtocolNegotiator tls;
+    private final TlsFiles files;
+
+    MonitoredTlsNegotiator(ProtocolNegotiator tls, TlsFiles files) {
+        this.tls = tls;
+        this.files = files;
+    }
+
     /** Returns other credentials than those of {@link TlsFiles} unchanged. */
     static ChannelCredentials wrap(ChannelCredentials credentials) {
         TlsFiles files = TlsFiles.sourceOf(credentials);

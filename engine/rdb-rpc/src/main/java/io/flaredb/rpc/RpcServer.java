@@ -1,7 +1,5 @@
 package io.flaredb.rpc;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
@@ -18,6 +16,8 @@ import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.flaredb.rpc.monitor.LagMonitor;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.TickExecutor;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Codec;

@@ -5,7 +5,6 @@ import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.console.cluster.ClusterCache;
@@ -22,6 +21,7 @@ import io.flaredb.console.keys.KeyWriter;
 import io.flaredb.console.keys.LeaseBrowser;
 import io.flaredb.console.keys.LockSearch;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.runtime.TickExecutor;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -112,7 +112,7 @@ final class ConsoleBackend implements AutoCloseable {
                             : keys.previousPage(request.precedingRange());
             case GET -> keys.get(request.bytes("key"));
             case PUT ->
-                    keys.raw()
+                    keys.isRaw()
                             ? writer.putRaw(request.bytes("key"), request.bytes("value"))
                             : writer.put(
                                     request.bytes("key"),
@@ -120,7 +120,7 @@ final class ConsoleBackend implements AutoCloseable {
                                     request.bytes("value"),
                                     request.expiry());
             case DELETE ->
-                    keys.raw()
+                    keys.isRaw()
                             ? writer.deleteRaw(request.bytes("key"))
                             : writer.delete(request.bytes("key"), request.version());
             case CHANGES -> feeds.poll(user, request.feed(), request.range());

@@ -40,13 +40,26 @@ import org.jspecify.annotations.Nullable;
  * empty request ID by default. A write that misses its deadline continues, and resolving it waits
  * for its response.
  */
-record EmbeddedKvSender(
-        StoreNode node,
-        FatalErrorLatch fatal,
-        RetryLoop retry,
-        RequestId requestId,
-        boolean readsOnCallingThread)
-        implements KvSender {
+final class EmbeddedKvSender implements KvSender {
+    private final StoreNode node;
+    private final FatalErrorLatch fatal;
+    private final RetryLoop retry;
+    private final RequestId requestId;
+    private final boolean readsOnCallingThread;
+
+    EmbeddedKvSender(
+            StoreNode node,
+            FatalErrorLatch fatal,
+            RetryLoop retry,
+            RequestId requestId,
+            boolean readsOnCallingThread) {
+        this.node = node;
+        this.fatal = fatal;
+        this.retry = retry;
+        this.requestId = requestId;
+        this.readsOnCallingThread = readsOnCallingThread;
+    }
+
     private record Context(boolean mayBlockCallingThread) implements RequestContext {
         static final Context BLOCKING = new Context(true);
         static final Context NON_BLOCKING = new Context(false);

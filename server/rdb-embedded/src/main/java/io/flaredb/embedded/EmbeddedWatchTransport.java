@@ -19,8 +19,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** Opens watch streams on the {@link WatchHandler} of an embedded store. Thread-safe. */
-record EmbeddedWatchTransport(WatchHandler handler, KvSender kv, RetryLoop retry)
-        implements WatchTransport {
+final class EmbeddedWatchTransport implements WatchTransport {
+    private final WatchHandler handler;
+    private final KvSender kv;
+    private final RetryLoop retry;
+
+    EmbeddedWatchTransport(WatchHandler handler, KvSender kv, RetryLoop retry) {
+        this.handler = handler;
+        this.kv = kv;
+        this.retry = retry;
+    }
 
     @Override
     public CompletableFuture<RegionStream> open(

@@ -26,7 +26,13 @@ import java.util.function.Supplier;
  * Implements the store's {@link PdClient} by calling a placement driver in the same process.
  * Thread-safe.
  */
-record InProcessPdClient(PlacementDriver driver) implements PdClient {
+final class InProcessPdClient implements PdClient {
+    private final PlacementDriver driver;
+
+    InProcessPdClient(PlacementDriver driver) {
+        this.driver = driver;
+    }
+
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
         return call(() -> driver.registerStore(request));

@@ -3,7 +3,6 @@ package io.flaredb.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
@@ -12,6 +11,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.RequestFailure;
 import java.util.concurrent.CompletableFuture;

@@ -1,8 +1,8 @@
 package io.flaredb.node;
 
 import com.sun.management.UnixOperatingSystemMXBean;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.connection.ConnectionLimits;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import java.lang.management.ManagementFactory;
 import java.util.Optional;

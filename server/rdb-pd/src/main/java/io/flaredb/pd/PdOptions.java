@@ -1,6 +1,6 @@
 package io.flaredb.pd;
 
-import io.flaredb.bytes.internal.HeartbeatLimits;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.version.ClusterVersion;

@@ -1,6 +1,6 @@
 package io.flaredb.pd;
 
-import io.flaredb.bytes.internal.ClusterLimits;
+import io.flaredb.proto.limit.ClusterLimits;
 import org.jspecify.annotations.Nullable;
 
 /**

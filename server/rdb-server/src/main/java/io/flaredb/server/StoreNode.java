@@ -1,7 +1,6 @@
 package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
@@ -20,6 +19,7 @@ import io.flaredb.rpc.monitor.ServerStatus.LocalReplica;
 import io.flaredb.rpc.monitor.ServerStatus.LocalStore;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.admission.WriteThrottle;

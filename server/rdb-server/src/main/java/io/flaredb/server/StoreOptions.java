@@ -1,9 +1,9 @@
 package io.flaredb.server;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.proto.label.StoreLabels;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.storage.StorageOptions;

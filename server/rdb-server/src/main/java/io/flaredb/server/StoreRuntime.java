@@ -1,7 +1,6 @@
 package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Region;
@@ -14,6 +13,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.DescriptorSync;

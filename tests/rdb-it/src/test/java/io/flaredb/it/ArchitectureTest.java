@@ -21,10 +21,10 @@ import com.tngtech.archunit.core.domain.JavaPackage;
 import com.tngtech.archunit.core.domain.properties.HasModifiers;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption.DoNotIncludeTests;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.watch.WatchCursor;
+import io.flaredb.runtime.HeapBudget;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -76,6 +76,7 @@ class ArchitectureTest {
         assertThat(product.stream().map(ArchitectureTest::moduleOf).distinct())
                 .containsExactlyInAnyOrder(
                         "bytes",
+                        "runtime",
                         "proto",
                         "net",
                         "node",
@@ -99,22 +100,23 @@ class ArchitectureTest {
     @ParameterizedTest
     @CsvSource({
         "bytes,    ''",
+        "runtime,  ''",
         "proto,    ''",
         "net,      'proto'",
         "cert,     'net'",
-        "rpc,      'bytes proto net'",
-        "storage,  'bytes'",
-        "kv,       'bytes storage'",
-        "raft,     'bytes proto net rpc storage'",
-        "pd,       'bytes proto net rpc storage raft'",
-        "server,   'bytes proto net rpc storage kv raft client'",
-        "client,   'bytes proto net'",
+        "rpc,      'bytes runtime proto net'",
+        "storage,  'bytes runtime'",
+        "kv,       'bytes runtime storage'",
+        "raft,     'bytes runtime proto net rpc storage'",
+        "pd,       'bytes runtime proto net rpc storage raft'",
+        "server,   'bytes runtime proto net rpc storage kv raft client'",
+        "client,   'bytes runtime proto net'",
         "s3,       'client'",
         "encryption, 'client'",
-        "embedded, 'bytes proto net rpc storage pd server client'",
-        "console, 'bytes net rpc client'",
-        "node,     'bytes proto net rpc storage pd server console'",
-        "etcd,     'bytes proto net rpc storage raft kv server client console'",
+        "embedded, 'bytes runtime proto net rpc storage pd server client'",
+        "console, 'bytes runtime net rpc client'",
+        "node,     'bytes runtime proto net rpc storage pd server console'",
+        "etcd,     'bytes runtime proto net rpc storage raft kv server client console'",
         "bench,    'bytes client'",
         "cli,      'bytes proto net cert rpc storage pd server client s3 encryption embedded node etcd bench'"
     })

@@ -4,8 +4,8 @@ import static io.flaredb.it.SourceTreeTest.read;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.process.Installation;
+import io.flaredb.runtime.RejectionReason;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package io.flaredb.client.backup;
 
-import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.proto.limit.ClusterLimits;
 import java.util.Objects;
 
 /** The settings of a restore. Immutable. Start from {@link #DEFAULT}. */

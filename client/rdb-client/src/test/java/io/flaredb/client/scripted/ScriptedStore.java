@@ -2,7 +2,6 @@ package io.flaredb.client.scripted;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.BatchCommandsRequest;
@@ -38,6 +37,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.Swapped;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.BindableService;
 import io.grpc.Metadata;
 import io.grpc.Status;

@@ -1,7 +1,7 @@
 package io.flaredb.kv.apply;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.runtime.RejectionReason;
 import java.util.List;
 
 /** The result of applying one Raft log entry, or one command of a batch entry. */

@@ -1,7 +1,6 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
@@ -12,6 +11,7 @@ import io.flaredb.kv.session.SessionStore;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.TransactionStore;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;

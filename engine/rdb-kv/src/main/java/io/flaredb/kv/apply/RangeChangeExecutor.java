@@ -28,13 +28,28 @@ import org.jspecify.annotations.Nullable;
  * Executes a split or a merge step as the only entry of a batch. User keys stay where they are,
  * because all regions of a store share the column families.
  */
-record RangeChangeExecutor(
-        ReplicaStorage storage,
-        RegionId region,
-        StorageBatch batch,
-        SessionStore sessions,
-        TransactionTable transactions,
-        @Nullable ApplyObserver observer) {
+final class RangeChangeExecutor {
+    private final ReplicaStorage storage;
+    private final RegionId region;
+    private final StorageBatch batch;
+    private final SessionStore sessions;
+    private final TransactionTable transactions;
+    private final @Nullable ApplyObserver observer;
+
+    RangeChangeExecutor(
+            ReplicaStorage storage,
+            RegionId region,
+            StorageBatch batch,
+            SessionStore sessions,
+            TransactionTable transactions,
+            @Nullable ApplyObserver observer) {
+        this.storage = storage;
+        this.region = region;
+        this.batch = batch;
+        this.sessions = sessions;
+        this.transactions = transactions;
+        this.observer = observer;
+    }
 
     /** Returns false if the entry has no effect. That depends only on this region's state. */
     boolean execute(RaftCommand.RangeChange command) {

@@ -16,7 +16,13 @@ import java.util.List;
  * Executes the restore commands of one storage batch. It ignores duplicates and the steps of
  * superseded attempts. Confined to the apply thread.
  */
-public record RestoreExecutor(StorageBatch batch) {
+public final class RestoreExecutor {
+    private final StorageBatch batch;
+
+    public RestoreExecutor(StorageBatch batch) {
+        this.batch = batch;
+    }
+
     public void execute(Command.Restore command) {
         RestorePhase phase = RestorePhase.of(batch);
         long current = batch.variable(RegionVariable.RESTORE_ATTEMPT);

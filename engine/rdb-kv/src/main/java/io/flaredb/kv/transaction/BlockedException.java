@@ -1,6 +1,6 @@
 package io.flaredb.kv.transaction;
 
-import io.flaredb.bytes.internal.RejectionReason;
+import io.flaredb.runtime.RejectionReason;
 
 /**
  * Signals that a command must wait, usually because a transaction has locked its key. The command

@@ -2,8 +2,8 @@ package io.flaredb.kv.transaction;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -12,6 +11,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionCache;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;

@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -22,6 +20,8 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;

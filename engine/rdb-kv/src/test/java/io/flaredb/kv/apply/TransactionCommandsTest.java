@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -15,6 +14,7 @@ import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;

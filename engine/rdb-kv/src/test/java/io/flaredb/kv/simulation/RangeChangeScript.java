@@ -3,12 +3,12 @@ package io.flaredb.kv.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.MergePhase;
 import java.util.ArrayList;

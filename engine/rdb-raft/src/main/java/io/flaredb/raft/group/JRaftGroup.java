@@ -1,7 +1,6 @@
 package io.flaredb.raft.group;
 
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
@@ -20,6 +19,7 @@ import io.flaredb.raft.snapshot.ReplicaContext;
 import io.flaredb.raft.snapshot.SnapshotFetcher;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
 import io.flaredb.raft.transport.LeadershipCheck;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.shaded.jraft.Closure;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.Status;

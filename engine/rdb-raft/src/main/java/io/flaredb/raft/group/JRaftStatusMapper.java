@@ -1,18 +1,24 @@
 package io.flaredb.raft.group;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.shaded.jraft.Status;
 import io.flaredb.shaded.jraft.error.RaftError;
 import org.jspecify.annotations.Nullable;
 
 /** Maps JRaft status codes to {@link RaftFailure} exceptions. */
-record JRaftStatusMapper(JRaftGroup<?> group) {
+final class JRaftStatusMapper {
+    private final JRaftGroup<?> group;
+
+    JRaftStatusMapper(JRaftGroup<?> group) {
+        this.group = group;
+    }
+
     /** Maps the failure of an operation that had no effect or is always safe to retry. */
     RaftFailure of(Status status) {
         @Nullable RaftError error = status.getRaftError();

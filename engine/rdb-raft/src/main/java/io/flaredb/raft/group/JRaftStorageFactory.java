@@ -15,8 +15,16 @@ import io.flaredb.storage.raftlog.RaftLog;
 import java.util.function.Consumer;
 
 /** Supplies JRaft with the log, hard state and snapshot storage of one group. */
-record JRaftStorageFactory(RaftLog log, SnapshotManager snapshots, Consumer<Throwable> onFatal)
-        implements JRaftServiceFactory {
+final class JRaftStorageFactory implements JRaftServiceFactory {
+    private final RaftLog log;
+    private final SnapshotManager snapshots;
+    private final Consumer<Throwable> onFatal;
+
+    JRaftStorageFactory(RaftLog log, SnapshotManager snapshots, Consumer<Throwable> onFatal) {
+        this.log = log;
+        this.snapshots = snapshots;
+        this.onFatal = onFatal;
+    }
 
     @Override
     public LogStorage createLogStorage(String uri, RaftOptions options) {

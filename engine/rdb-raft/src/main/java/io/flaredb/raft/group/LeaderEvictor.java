@@ -1,11 +1,11 @@
 package io.flaredb.raft.group;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.Collection;

@@ -2,10 +2,10 @@ package io.flaredb.raft.group;
 
 import static java.util.stream.Collectors.joining;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.ArrayList;

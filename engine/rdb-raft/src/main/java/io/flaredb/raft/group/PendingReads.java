@@ -1,8 +1,8 @@
 package io.flaredb.raft.group;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.runtime.RejectionReason;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;

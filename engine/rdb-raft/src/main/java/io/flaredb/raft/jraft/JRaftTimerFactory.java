@@ -1,9 +1,9 @@
 package io.flaredb.raft.jraft;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.scheduler.LimitedExecutor;
 import io.flaredb.raft.scheduler.RaftTimer;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.shaded.jraft.core.Scheduler;
 import io.flaredb.shaded.jraft.util.SPI;
 import io.flaredb.shaded.jraft.util.timer.DefaultRaftTimerFactory;

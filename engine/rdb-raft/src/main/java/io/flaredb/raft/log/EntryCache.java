@@ -1,6 +1,6 @@
 package io.flaredb.raft.log;
 
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.LogEntry;
 import java.lang.ref.WeakReference;

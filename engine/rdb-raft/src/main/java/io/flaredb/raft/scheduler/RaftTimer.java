@@ -1,6 +1,6 @@
 package io.flaredb.raft.scheduler;
 
-import io.flaredb.bytes.internal.TickExecutor;
+import io.flaredb.runtime.TickExecutor;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;

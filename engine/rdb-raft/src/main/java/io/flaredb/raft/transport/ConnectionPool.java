@@ -1,6 +1,5 @@
 package io.flaredb.raft.transport;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.HostRole;
@@ -10,6 +9,7 @@ import io.flaredb.raft.scheduler.RaftTimer;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.decoding.BoundedResponseInterceptor;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.shaded.jraft.error.RemotingException;
 import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;

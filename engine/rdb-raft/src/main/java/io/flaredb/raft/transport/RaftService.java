@@ -2,7 +2,6 @@ package io.flaredb.raft.transport;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.Frame;
@@ -15,6 +14,7 @@ import io.flaredb.raft.scheduler.RaftScheduler;
 import io.flaredb.rpc.InboundProgress;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.rpc.Connection;
 import io.flaredb.shaded.jraft.rpc.RpcContext;

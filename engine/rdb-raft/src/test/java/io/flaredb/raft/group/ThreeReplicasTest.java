@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.common.base.Stopwatch;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.RaftConfiguration;
@@ -16,6 +15,7 @@ import io.flaredb.raft.testing.TestStore;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;

@@ -1,11 +1,11 @@
 package io.flaredb.rpc.memory;
 
-import static io.flaredb.bytes.internal.RejectionReason.CALL_MEMORY;
-import static io.flaredb.bytes.internal.RejectionReason.MESSAGE_MEMORY;
+import static io.flaredb.runtime.RejectionReason.CALL_MEMORY;
+import static io.flaredb.runtime.RejectionReason.MESSAGE_MEMORY;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Status;

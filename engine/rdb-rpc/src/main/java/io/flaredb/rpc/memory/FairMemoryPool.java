@@ -1,7 +1,7 @@
 package io.flaredb.rpc.memory;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.runtime.HeapBudget;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import java.net.InetSocketAddress;
 import java.time.Duration;

@@ -1,8 +1,8 @@
 package io.flaredb.rpc.memory;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;

@@ -2,9 +2,9 @@ package io.flaredb.rpc.memory;
 
 import com.google.common.primitives.Ints;
 import com.google.protobuf.MessageLite;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.runtime.HeapBudget;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;

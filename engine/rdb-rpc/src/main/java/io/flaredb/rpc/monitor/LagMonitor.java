@@ -1,6 +1,6 @@
 package io.flaredb.rpc.monitor;
 
-import io.flaredb.bytes.internal.TickExecutor;
+import io.flaredb.runtime.TickExecutor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;

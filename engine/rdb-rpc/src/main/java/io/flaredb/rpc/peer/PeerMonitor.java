@@ -1,6 +1,5 @@
 package io.flaredb.rpc.peer;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.PeerProbeGrpc;
 import io.flaredb.proto.node.PingRequest;
@@ -15,6 +14,7 @@ import io.flaredb.rpc.monitor.ServerStatus.PeerContact;
 import io.flaredb.rpc.monitor.ServerStatus.Reachability;
 import io.flaredb.rpc.monitor.TimeBounds;
 import io.flaredb.rpc.peer.PeerLink.Sample;
+import io.flaredb.runtime.TickExecutor;
 import io.grpc.BindableService;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;

@@ -1,6 +1,6 @@
 package io.flaredb.rpc.time;
 
-import io.flaredb.bytes.internal.TickExecutor;
+import io.flaredb.runtime.TickExecutor;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.ArrayBlockingQueue;

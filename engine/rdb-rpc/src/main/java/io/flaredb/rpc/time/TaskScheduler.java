@@ -27,9 +27,7 @@ public interface TaskScheduler {
     <T> CompletableFuture<T> completeOnTimeout(
             CompletableFuture<T> future, T value, Duration timeout);
 
-    /**
-     * Creates an executor with one thread, like a {@link io.flaredb.bytes.internal.TickExecutor}.
-     */
+    /** Creates an executor with one thread, like a {@link io.flaredb.runtime.TickExecutor}. */
     ScheduledExecutorService newSerialExecutor(String name);
 
     /** Creates a pool whose idle threads end. It rejects a task if {@code maxQueued} wait. */

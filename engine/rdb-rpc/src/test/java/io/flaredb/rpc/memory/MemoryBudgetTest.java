@@ -2,7 +2,7 @@ package io.flaredb.rpc.memory;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.runtime.HeapBudget;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;

@@ -19,7 +19,15 @@ import java.util.function.ObjIntConsumer;
  * changes between two reads. The floor comes from the storage snapshot of the page, because {@link
  * StorageEngine#applyState} is published after the data and could miss a deletion. Thread-safe.
  */
-public record VersionFloorReader(StorageEngine engine, RegionId region) {
+public final class VersionFloorReader {
+    private final StorageEngine engine;
+    private final RegionId region;
+
+    public VersionFloorReader(StorageEngine engine, RegionId region) {
+        this.engine = engine;
+        this.region = region;
+    }
+
     /** A page, and the version floor at the same point in time. */
     public record FlooredPage<P>(P page, long versionFloor) {}
 

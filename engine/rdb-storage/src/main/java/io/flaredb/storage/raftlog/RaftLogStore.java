@@ -2,7 +2,7 @@ package io.flaredb.storage.raftlog;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.flaredb.bytes.internal.TickExecutor;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;

@@ -5,7 +5,7 @@ import static org.rocksdb.SizeApproximationFlag.INCLUDE_MEMTABLES;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.RocksStatistic;

@@ -24,23 +24,38 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.Snapshot;
 import org.rocksdb.SstFileWriter;
 
-/**
- * Exports a region's replicated column families to SST files, all from one RocksDB snapshot.
- *
- * @param initialRange see {@link ApplyState#rangeOr}
- * @param directory an empty directory that receives the files
- * @param cancelled polled periodically
- * @param space checked whenever {@code cancelled} is polled
- */
-public record SstExporter(
-        RegionId region,
-        KeyRange initialRange,
-        Path directory,
-        BooleanSupplier cancelled,
-        DiskSpaceMonitor space) {
+/** Exports a region's replicated column families to SST files, all from one RocksDB snapshot. */
+public final class SstExporter {
     private static final long MAX_FILE_BYTES = 64L << 20;
     private static final int ENTRIES_BETWEEN_CHECKS = 1_024;
     private static final long BYTES_BETWEEN_CHECKS = 1L << 20;
+
+    private final RegionId region;
+    private final KeyRange initialRange;
+    private final Path directory;
+    private final BooleanSupplier cancelled;
+    private final DiskSpaceMonitor space;
+
+    /**
+     * Creates the service.
+     *
+     * @param initialRange see {@link ApplyState#rangeOr}
+     * @param directory an empty directory that receives the files
+     * @param cancelled polled periodically
+     * @param space checked whenever {@code cancelled} is polled
+     */
+    public SstExporter(
+            RegionId region,
+            KeyRange initialRange,
+            Path directory,
+            BooleanSupplier cancelled,
+            DiskSpaceMonitor space) {
+        this.region = region;
+        this.initialRange = initialRange;
+        this.directory = directory;
+        this.cancelled = cancelled;
+        this.space = space;
+    }
 
     /** Writes the files. */
     public SnapshotFiles from(RocksStore store) throws RocksDBException {

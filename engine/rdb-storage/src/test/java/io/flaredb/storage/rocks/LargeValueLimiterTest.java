@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.cache.RowCache;

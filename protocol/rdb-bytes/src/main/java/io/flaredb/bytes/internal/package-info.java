@@ -1,4 +1,7 @@
-/** The size limits and the ticks that the modules of a server share. Not part of the API. */
+/**
+ * The byte layouts that clients and servers share: namespaces, lease IDs, counters and digests. Not
+ * part of the API.
+ */
 @NullMarked
 package io.flaredb.bytes.internal;
 

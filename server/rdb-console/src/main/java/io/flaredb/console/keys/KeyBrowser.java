@@ -15,11 +15,19 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Lists and reads the CAS keys or the raw keys. */
-public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySource {
+public final class KeyBrowser implements KeyTree.KeySource {
     static final int PAGE_KEYS = 50;
 
     /** After this many bytes of values, the rest of a page is listed without values. */
     public static final int PAGE_VALUE_BYTES = 1 << 20;
+
+    private final ConsoleUser user;
+    private final boolean raw;
+
+    public KeyBrowser(ConsoleUser user, boolean raw) {
+        this.user = user;
+        this.raw = raw;
+    }
 
     /**
      * A key. The version is 0 for a raw key, and the value is null if it was not read.
@@ -126,5 +134,9 @@ public record KeyBrowser(ConsoleUser user, boolean raw) implements KeyTree.KeySo
                 entry.lease(),
                 entry.lease().filter(LeaseId::isOfLock).isPresent(),
                 user.privileges().allows(KeyAccess.WRITE, entry.key()));
+    }
+
+    public boolean isRaw() {
+        return raw;
     }
 }

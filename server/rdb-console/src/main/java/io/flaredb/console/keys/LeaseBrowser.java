@@ -15,17 +15,28 @@ import org.jspecify.annotations.Nullable;
 /**
  * Lists, finds and inspects leases. Only a cluster administrator may list them, or learn the
  * details of those of other users.
- *
- * @param asNode supplies the client that searches for a user who may not list leases. This class
- *     then removes the leases of other users from the result.
  */
-public record LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
+public final class LeaseBrowser {
     public static final int PAGE_SIZE = 50;
 
     /** The length of a short ID. It bounds the leases that the node reads for an ordinary user. */
     private static final int MIN_USER_DIGITS = 8;
 
     private static final int MAX_SEARCHED = 1_000;
+
+    private final ConsoleUser user;
+    private final Supplier<FlareDb> asNode;
+
+    /**
+     * Creates the service.
+     *
+     * @param asNode supplies the client that searches for a user who may not list leases. This
+     *     class then removes the leases of other users from the result.
+     */
+    public LeaseBrowser(ConsoleUser user, Supplier<FlareDb> asNode) {
+        this.user = user;
+        this.asNode = asNode;
+    }
 
     /** Consecutive leases, and the ID after which the next page starts if there is one. */
     public record Listing(List<LeaseSummary> rows, @Nullable LeaseId next) {}

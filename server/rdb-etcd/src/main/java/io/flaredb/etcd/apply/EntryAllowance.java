@@ -1,8 +1,8 @@
 package io.flaredb.etcd.apply;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.runtime.RejectionReason;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.function.LongConsumer;

@@ -1,6 +1,5 @@
 package io.flaredb.etcd.apply;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -15,6 +14,7 @@ import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,8 +25,16 @@ import org.jspecify.annotations.Nullable;
  * Executes the lease commands of a key space. Deadlines, owners and grace periods are those of
  * FlareDB's own leases. Unlike there, the end of a lease deletes its keys atomically.
  */
-record EtcdLeases(KeySpaceUpdate update, LeaseCaller caller) {
+final class EtcdLeases {
     private static final long MIN_TTL_SECONDS = 2;
+
+    private final KeySpaceUpdate update;
+    private final LeaseCaller caller;
+
+    EtcdLeases(KeySpaceUpdate update, LeaseCaller caller) {
+        this.update = update;
+        this.caller = caller;
+    }
 
     LeaseGrantResponse grant(LeaseGrantRequest request) {
         EtcdError.LEASE_TTL_TOO_LARGE.throwIf(request.getTTL() > KeySpaceLayout.MAX_TTL_SECONDS);

@@ -1,9 +1,9 @@
 package io.flaredb.etcd.apply;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.runtime.RejectionReason;
 
 /**
  * Gives the commands in a log of store format 16 their original effects, which clients have seen.

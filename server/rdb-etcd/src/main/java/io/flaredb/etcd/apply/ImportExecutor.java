@@ -20,7 +20,13 @@ import java.util.concurrent.TimeUnit;
  * Executes the steps of an import. From the first step until the last, the key space rejects all
  * other requests, and its leases do not run.
  */
-record ImportExecutor(KeySpaceUpdate update) {
+final class ImportExecutor {
+    private final KeySpaceUpdate update;
+
+    ImportExecutor(KeySpaceUpdate update) {
+        this.update = update;
+    }
+
     /** Returns the counters after the step. */
     KeySpaceState execute(ImportStep step) {
         KeySpaceState.Builder state = update.state;

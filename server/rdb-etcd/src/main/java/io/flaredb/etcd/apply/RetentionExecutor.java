@@ -10,8 +10,14 @@ import io.flaredb.etcd.proto.RevisionSample;
  * Executes an automatic compaction. The ages of revisions come from replicated samples in region
  * time, so they survive elections and restarts, and no wall clock can shorten them.
  */
-record RetentionExecutor(KeySpaceUpdate update) {
+final class RetentionExecutor {
     private static final int SAMPLES_PER_RETENTION = 10;
+
+    private final KeySpaceUpdate update;
+
+    RetentionExecutor(KeySpaceUpdate update) {
+        this.update = update;
+    }
 
     void execute(Retention retention) {
         KeySpaceState.Builder state = update.state;

@@ -34,8 +34,17 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Reads a key space and revokes its leases for the web console, on behalf of its user. */
-public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespace namespace)
-        implements EtcdBrowser {
+public final class KeySpaceBrowser implements EtcdBrowser {
+    private final ConsoleUser user;
+    private final ExtensionClient cluster;
+    private final Namespace namespace;
+
+    public KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespace namespace) {
+        this.user = user;
+        this.cluster = cluster;
+        this.namespace = namespace;
+    }
+
     /** The service that the console loads. */
     public static final class Factory implements EtcdBrowserProvider {
         @Override

@@ -19,7 +19,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Serves etcd's requests for its version, health and metrics. Thread-safe. */
-record EtcdProbes(KeySpaceClient keySpace, EtcdMetrics metrics) {
+final class EtcdProbes {
     static final String METRICS = "/metrics";
 
     /** The checks of {@code /livez} and {@code /readyz}, each at its own path. */
@@ -50,6 +50,14 @@ record EtcdProbes(KeySpaceClient keySpace, EtcdMetrics metrics) {
                             .formatted(
                                     EtcdMaintenanceService.ETCD_VERSION,
                                     EtcdMaintenanceService.MINOR_VERSION));
+
+    private final KeySpaceClient keySpace;
+    private final EtcdMetrics metrics;
+
+    EtcdProbes(KeySpaceClient keySpace, EtcdMetrics metrics) {
+        this.keySpace = keySpace;
+        this.metrics = metrics;
+    }
 
     /** Returns the reply for one of {@link #PATHS}. The future does not fail. */
     CompletableFuture<HttpReply> get(String path, Map<String, List<String>> query) {

@@ -1,7 +1,7 @@
 package io.flaredb.etcd.gateway;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.request.EtcdRequestLimits;
+import io.flaredb.runtime.HeapBudget;
 import java.time.Duration;
 
 /**

@@ -1,7 +1,6 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.common.base.CharMatcher;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.gateway.GatewayConnection.Exchange;
 import io.flaredb.etcd.monitor.EtcdMetrics;
 import io.flaredb.etcd.service.EtcdAuthenticator;
@@ -11,6 +10,7 @@ import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.runtime.HeapBudget;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Metadata;

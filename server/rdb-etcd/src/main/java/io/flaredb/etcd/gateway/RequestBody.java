@@ -1,11 +1,11 @@
 package io.flaredb.etcd.gateway;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.memory.InboundMemoryLimiter;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBufUtil;

@@ -31,8 +31,16 @@ import org.slf4j.LoggerFactory;
  * join therefore writes the key, and every deletion requires that the key was not written after a
  * revision that its call has seen.
  */
-record ContenderQueue(RecipeCall call, ByteString name) {
+final class ContenderQueue {
     private static final Logger LOG = LoggerFactory.getLogger(ContenderQueue.class);
+
+    private final RecipeCall call;
+    private final ByteString name;
+
+    ContenderQueue(RecipeCall call, ByteString name) {
+        this.call = call;
+        this.name = name;
+    }
 
     /**
      * A key in the queue.

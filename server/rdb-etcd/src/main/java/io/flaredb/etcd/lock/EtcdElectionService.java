@@ -24,8 +24,14 @@ import io.grpc.ServerServiceDefinition;
 import java.util.function.Consumer;
 
 /** Serves etcd's {@code Election} service. Thread-safe. */
-public record EtcdElectionService(RecipeRunner runner) implements BindableService {
+public final class EtcdElectionService implements BindableService {
     private static final String NOT_LEADER = "election: not leader";
+
+    private final RecipeRunner runner;
+
+    public EtcdElectionService(RecipeRunner runner) {
+        this.runner = runner;
+    }
 
     @Override
     public ServerServiceDefinition bindService() {
@@ -108,26 +114,25 @@ public record EtcdElectionService(RecipeRunner runner) implements BindableServic
             LeaderRequest request, RecipeCall call, Consumer<LeaderResponse> responses) {
         ContenderQueue queue = new ContenderQueue(call, request.getName());
         while (true) {
-            LeaderResponse leader = awaitLeader(queue);
+            LeaderResponse leader = awaitLeader(queue, call);
             responses.accept(leader);
             followLeader(leader, call, responses);
         }
     }
 
-    private static LeaderResponse awaitLeader(ContenderQueue queue) {
+    private static LeaderResponse awaitLeader(ContenderQueue queue, RecipeCall call) {
         while (true) {
-            RangeResponse first = queue.call().rangeWithRetries(queue.first());
+            RangeResponse first = call.rangeWithRetries(queue.first());
             if (first.getKvsCount() > 0) {
                 return response(first.getHeader(), first.getKvs(0));
             }
             try (RecipeWatch puts =
-                    queue.call()
-                            .watch(
-                                    WatchCreateRequest.newBuilder()
-                                            .setKey(queue.start())
-                                            .setRangeEnd(queue.end())
-                                            .setStartRevision(first.getHeader().getRevision() + 1)
-                                            .addFilters(FilterType.NODELETE))) {
+                    call.watch(
+                            WatchCreateRequest.newBuilder()
+                                    .setKey(queue.start())
+                                    .setRangeEnd(queue.end())
+                                    .setStartRevision(first.getHeader().getRevision() + 1)
+                                    .addFilters(FilterType.NODELETE))) {
                 WatchResponse response = puts.next();
                 if (response != null) {
                     KeyValue entry = response.getEvents(0).getKv();

@@ -11,7 +11,12 @@ import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
 
 /** Serves etcd's {@code Lock} service. Thread-safe. */
-public record EtcdLockService(RecipeRunner runner) implements BindableService {
+public final class EtcdLockService implements BindableService {
+    private final RecipeRunner runner;
+
+    public EtcdLockService(RecipeRunner runner) {
+        this.runner = runner;
+    }
 
     @Override
     public ServerServiceDefinition bindService() {

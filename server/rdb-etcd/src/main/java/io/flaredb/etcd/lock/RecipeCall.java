@@ -1,6 +1,5 @@
 package io.flaredb.etcd.lock;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -18,6 +17,7 @@ import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;

@@ -1,7 +1,6 @@
 package io.flaredb.etcd.lock;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
@@ -9,6 +8,7 @@ import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.grpc.ServerCallHandler;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;

@@ -1,8 +1,8 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.common.base.CaseFormat;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;

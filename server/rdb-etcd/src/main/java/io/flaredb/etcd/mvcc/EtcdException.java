@@ -1,8 +1,8 @@
 package io.flaredb.etcd.mvcc;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RequestError;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import org.jspecify.annotations.Nullable;

@@ -1,7 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 
 /** The memory budgets of the etcd API. All key spaces of a process share them. */
 public final class EtcdMemory {

@@ -2,7 +2,6 @@ package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -11,6 +10,7 @@ import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.engine.ExtensionBatch;
 import org.jspecify.annotations.Nullable;
 

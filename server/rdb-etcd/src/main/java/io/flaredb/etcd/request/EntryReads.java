@@ -37,8 +37,18 @@ import java.util.Objects;
 import java.util.OptionalLong;
 
 /** Builds the operations that return entries: ranges, transactions, replays, and their pages. */
-record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
+final class EntryReads {
     private static final int MAX_KEY_PAGE = 100;
+
+    private final KeySpaceReads reads;
+    private final KeyCounts counts;
+    private final ExtensionStorage storage;
+
+    EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
+        this.reads = reads;
+        this.counts = counts;
+        this.storage = storage;
+    }
 
     ExtensionOperation range(Permissions permissions, RangeRequest range) {
         KeySpaceReads.Query query =

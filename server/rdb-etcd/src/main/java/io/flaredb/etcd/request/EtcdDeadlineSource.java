@@ -30,7 +30,13 @@ import org.jspecify.annotations.Nullable;
  * Gives the expiry scheduler the deadlines of leases, sweeps and pending writes. It identifies them
  * by the storage keys of their records. Thread-safe.
  */
-record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
+final class EtcdDeadlineSource implements DeadlineSource {
+    private final ExtensionStorage storage;
+
+    EtcdDeadlineSource(ExtensionStorage storage) {
+        this.storage = storage;
+    }
+
     private interface SweepSchedule {
         long nextStepMillis(Namespace namespace, long storedMillis);
     }

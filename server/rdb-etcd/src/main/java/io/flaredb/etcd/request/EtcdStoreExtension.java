@@ -83,15 +83,15 @@ public final class EtcdStoreExtension implements StoreExtension {
             case KEY_PAGE -> entries.keyPage(permissionsOf(request, call), request.getKeyPage());
             case PUT -> {
                 EtcdValidator.check(request.getPut());
-                yield keyOperation(request, call, entries);
+                yield keyOperation(request, call, reads, entries);
             }
             case DELETE_RANGE -> {
                 EtcdValidator.check(request.getDeleteRange());
-                yield keyOperation(request, call, entries);
+                yield keyOperation(request, call, reads, entries);
             }
             case TXN -> {
                 EtcdValidator.check(request.getTxn());
-                yield keyOperation(request, call, entries);
+                yield keyOperation(request, call, reads, entries);
             }
             case COMPACT -> update(WRITE_ALL, request, call, Kind.DELETE, true, call.payload());
             case LEASE_GRANT -> {
@@ -163,14 +163,14 @@ public final class EtcdStoreExtension implements StoreExtension {
     }
 
     private static ExtensionOperation keyOperation(
-            KeySpaceRequest request, ExtensionCall call, EntryReads entries) {
+            KeySpaceRequest request, ExtensionCall call, KeySpaceReads reads, EntryReads entries) {
         Permissions permissions = permissionsOf(request, call);
         if (RequestTraits.isRead(request)) {
             return entries.transaction(permissions, request);
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
         return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
-                .blockedIf(entries.reads().isBlocked(request));
+                .blockedIf(reads.isBlocked(request));
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {

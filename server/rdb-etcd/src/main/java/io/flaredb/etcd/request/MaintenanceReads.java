@@ -24,7 +24,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.zip.CRC32C;
 
 /** Builds the read operations of etcd's {@code Maintenance} service. */
-public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
+public final class MaintenanceReads {
     /** A larger key space has an estimated size. */
     private static final int EXACT_SIZE_BYTES = 256 << 10;
 
@@ -32,6 +32,14 @@ public record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     private static final int MIN_SIZE_BYTES = 4_096;
 
     private static final int HASH_PAGE_BYTES = 4 << 20;
+
+    private final StorageEngine engine;
+    private final KeySpaceReads reads;
+
+    public MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
+        this.engine = engine;
+        this.reads = reads;
+    }
 
     /** Describes the replica that executes the read. */
     ExtensionOperation status() {

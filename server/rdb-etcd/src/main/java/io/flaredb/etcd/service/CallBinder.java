@@ -18,13 +18,23 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
-public record CallBinder(
-        Supplier<Executor> currentLoop, MemoryBudget budget, EtcdRequestLimits limits) {
+public final class CallBinder {
 
     /** Each chunk of a large response costs two thread switches. */
     private static final int CHUNK_BYTES = 512 << 10;
 
     private static final int SMALL_CHUNK_BYTES = 32 << 10;
+
+    private final Supplier<Executor> currentLoop;
+    private final MemoryBudget budget;
+    private final EtcdRequestLimits limits;
+
+    public CallBinder(
+            Supplier<Executor> currentLoop, MemoryBudget budget, EtcdRequestLimits limits) {
+        this.currentLoop = currentLoop;
+        this.budget = budget;
+        this.limits = limits;
+    }
 
     /** The implementation of a unary RPC. It must not block. */
     @FunctionalInterface
@@ -35,6 +45,11 @@ public record CallBinder(
 
     public <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(UnaryMethod<Q, R> method) {
         return bind(method, _ -> (response, call) -> call.respond(response));
+    }
+
+    /** Returns the event loop of the calling thread. */
+    Executor currentLoop() {
+        return currentLoop.get();
     }
 
     /** Binds a method whose response may be larger than the heap. */

@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * is open}, it rejects callers without valid credentials. Rejections have etcd's texts, by which
  * clients decide to authenticate again; the audit log has the exact reasons. Thread-safe.
  */
-public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterceptor {
+public final class EtcdAuthenticator implements ServerInterceptor {
     /** Stands for a token of an unknown format, which may be a secret. */
     private static final String MALFORMED = "malformed";
 
@@ -51,6 +51,12 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
 
     private static final String KEEP_ALIVE =
             LeaseGrpc.getLeaseKeepAliveMethod().getFullMethodName();
+
+    private final KeySpaceClient keySpace;
+
+    public EtcdAuthenticator(KeySpaceClient keySpace) {
+        this.keySpace = keySpace;
+    }
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(

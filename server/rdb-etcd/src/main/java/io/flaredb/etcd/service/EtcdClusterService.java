@@ -18,8 +18,16 @@ import java.util.concurrent.CompletableFuture;
  * Serves etcd's {@code Cluster} service. The members are the nodes that serve the key space,
  * whether or not they have a replica. A member's ID is its store ID. Thread-safe.
  */
-public record EtcdClusterService(StoreServer store, KeySpaceClient keySpace, CallBinder binder)
-        implements BindableService {
+public final class EtcdClusterService implements BindableService {
+    private final StoreServer store;
+    private final KeySpaceClient keySpace;
+    private final CallBinder binder;
+
+    public EtcdClusterService(StoreServer store, KeySpaceClient keySpace, CallBinder binder) {
+        this.store = store;
+        this.keySpace = keySpace;
+        this.binder = binder;
+    }
 
     /** Makes this node a member. The other nodes list it after its next heartbeat. */
     public void publish(String clientUrl) {

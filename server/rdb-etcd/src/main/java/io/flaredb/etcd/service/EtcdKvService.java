@@ -31,8 +31,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** Serves etcd's {@code KV} service. Thread-safe. */
-public record EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBudget memory)
-        implements BindableService {
+public final class EtcdKvService implements BindableService {
     private static final Duration SWEEP_POLL_INTERVAL = Duration.ofMillis(20);
 
     /**
@@ -43,6 +42,16 @@ public record EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBu
             KVGrpc.getRangeStreamMethod().toBuilder()
                     .setType(MethodDescriptor.MethodType.UNARY)
                     .build();
+
+    private final KeySpaceClient keySpace;
+    private final CallBinder binder;
+    private final MemoryBudget memory;
+
+    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder, MemoryBudget memory) {
+        this.keySpace = keySpace;
+        this.binder = binder;
+        this.memory = memory;
+    }
 
     public TaskScheduler scheduler() {
         return keySpace.scheduler();

@@ -16,8 +16,18 @@ import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 
 /** Serves {@code Maintenance.MoveLeader}. As in etcd, only the leader accepts it. Thread-safe. */
-public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog audit) {
+public final class EtcdLeaderMover {
     private static final String OPERATION = "EtcdMoveLeader";
+
+    private final StoreNode node;
+    private final KeySpaceClient keySpace;
+    private final AuditLog audit;
+
+    public EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog audit) {
+        this.node = node;
+        this.keySpace = keySpace;
+        this.audit = audit;
+    }
 
     CompletableFuture<MoveLeaderResponse> move(MoveLeaderRequest request, RequestContext context) {
         CallerIdentity caller = context.caller();

@@ -21,8 +21,14 @@ import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
 
 /** Serves etcd's {@code Lease} service. Thread-safe. */
-public record EtcdLeaseService(KeySpaceClient keySpace, CallBinder binder)
-        implements BindableService {
+public final class EtcdLeaseService implements BindableService {
+    private final KeySpaceClient keySpace;
+    private final CallBinder binder;
+
+    public EtcdLeaseService(KeySpaceClient keySpace, CallBinder binder) {
+        this.keySpace = keySpace;
+        this.binder = binder;
+    }
 
     @Override
     public ServerServiceDefinition bindService() {
@@ -37,7 +43,7 @@ public record EtcdLeaseService(KeySpaceClient keySpace, CallBinder binder)
                                 new KeepAliveStream(
                                         keySpace,
                                         (ServerCallStreamObserver<LeaseKeepAliveResponse>) observer,
-                                        binder.currentLoop().get())))
+                                        binder.currentLoop())))
                 .build();
     }
 

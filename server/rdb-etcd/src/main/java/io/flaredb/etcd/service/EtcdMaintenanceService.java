@@ -30,12 +30,7 @@ import java.util.stream.Stream;
  * Serves etcd's {@code Maintenance} service. As in etcd, the status and the hashes describe the
  * replica on this node. A node without a replica asks the leader. Thread-safe.
  */
-public record EtcdMaintenanceService(
-        KeySpaceClient keySpace,
-        CallBinder binder,
-        EtcdSnapshotSender snapshots,
-        EtcdLeaderMover mover)
-        implements BindableService {
+public final class EtcdMaintenanceService implements BindableService {
     /** The release of etcd whose behavior FlareDB has. Kubernetes selects features by it. */
     public static final String ETCD_VERSION = "3.7.1";
 
@@ -44,6 +39,22 @@ public record EtcdMaintenanceService(
 
     /** Not 0, which clients cannot tell from a missing hash. */
     private static final int EMPTY_HASH = 1;
+
+    private final KeySpaceClient keySpace;
+    private final CallBinder binder;
+    private final EtcdSnapshotSender snapshots;
+    private final EtcdLeaderMover mover;
+
+    public EtcdMaintenanceService(
+            KeySpaceClient keySpace,
+            CallBinder binder,
+            EtcdSnapshotSender snapshots,
+            EtcdLeaderMover mover) {
+        this.keySpace = keySpace;
+        this.binder = binder;
+        this.snapshots = snapshots;
+        this.mover = mover;
+    }
 
     @Override
     public ServerServiceDefinition bindService() {

@@ -1,6 +1,5 @@
 package io.flaredb.etcd.service;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.auth.ReplicaChecks;
@@ -19,6 +18,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;

@@ -22,15 +22,28 @@ import org.slf4j.LoggerFactory;
 /**
  * Writes a key space into a local file in etcd's format. It reads at its own speed, so a slow
  * client does not keep a view open. Methods block, and throw {@link EtcdException}. Thread-safe.
- *
- * @param checkSpace throws if the disk cannot take that many more bytes
  */
-record SnapshotSpooler(ReplicaRoute leader, ReplicaRoute localReplica, LongConsumer checkSpace) {
+final class SnapshotSpooler {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotSpooler.class);
 
     private static final int MAX_ATTEMPTS = 12;
     private static final RequestContext PAGE_CONTEXT =
             KeySpaceClient.asNode(Duration.ofSeconds(30));
+
+    private final ReplicaRoute leader;
+    private final ReplicaRoute localReplica;
+    private final LongConsumer checkSpace;
+
+    /**
+     * Creates the service.
+     *
+     * @param checkSpace throws if the disk cannot take that many more bytes
+     */
+    SnapshotSpooler(ReplicaRoute leader, ReplicaRoute localReplica, LongConsumer checkSpace) {
+        this.leader = leader;
+        this.localReplica = localReplica;
+        this.checkSpace = checkSpace;
+    }
 
     /** Throws unless the caller may read all keys. */
     void authorize(RequestContext caller) throws InterruptedException {

@@ -1,7 +1,7 @@
 package io.flaredb.etcd.watch;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import java.time.Duration;
 
 /**

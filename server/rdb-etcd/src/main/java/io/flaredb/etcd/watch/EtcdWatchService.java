@@ -18,8 +18,7 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 
 /** Serves etcd's {@code Watch} service. Thread-safe. */
-public record EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budget)
-        implements BindableService {
+public final class EtcdWatchService implements BindableService {
     /** A stream reads no further request while its queued ones have this size. */
     private static final int MAX_QUEUED_BYTES = 128 * 1024;
 
@@ -29,6 +28,14 @@ public record EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budg
     private static final int SMALL_REQUEST_BYTES = 1_024;
 
     private static final WatchResponse RESET = WatchResponse.newBuilder().build();
+
+    private final EtcdWatchDispatcher dispatcher;
+    private final MemoryBudget budget;
+
+    public EtcdWatchService(EtcdWatchDispatcher dispatcher, MemoryBudget budget) {
+        this.dispatcher = dispatcher;
+        this.budget = budget;
+    }
 
     @Override
     public ServerServiceDefinition bindService() {

@@ -8,7 +8,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.request.EtcdRequestLimits;
@@ -17,6 +16,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.connection.ConnectionLimits;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.runtime.HeapBudget;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;

@@ -7,7 +7,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
@@ -38,6 +37,7 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.StoreServer;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;

@@ -7,7 +7,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.HashPage;
@@ -17,6 +16,7 @@ import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.memory.ResponseWriter;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.StoreNode;
 import io.flaredb.storage.RegionId;
 import io.grpc.Status;

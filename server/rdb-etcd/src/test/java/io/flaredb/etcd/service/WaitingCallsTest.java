@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestCaller;
 import io.flaredb.etcd.TestKeySpace;
@@ -23,6 +22,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.StoreServer;
 import io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import io.grpc.InsecureServerCredentials;

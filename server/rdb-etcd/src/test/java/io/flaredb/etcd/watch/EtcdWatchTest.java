@@ -8,7 +8,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.Permission;
@@ -43,6 +42,7 @@ import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;

@@ -1,7 +1,7 @@
 package io.flaredb.node.tls;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.runtime.TickExecutor;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;

@@ -1,7 +1,7 @@
 package io.flaredb.pd.activity;
 
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.LatencyPercentiles;

@@ -34,7 +34,15 @@ import java.util.function.Function;
  * <p>A checkpoint contains only committed metadata, so an unforked history never contradicts it.
  * Registrations are ordered by number, because a restored machine may have a wrong clock.
  */
-record ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
+final class ForkDetector {
+    private final MetadataStore metadata;
+    private final StoreMonitor storeMonitor;
+
+    ForkDetector(MetadataStore metadata, StoreMonitor storeMonitor) {
+        this.metadata = metadata;
+        this.storeMonitor = storeMonitor;
+    }
+
     /**
      * Compares a store's checkpoint with the metadata, and blocks while it commits the result. A
      * fork is recorded as an inconsistency of the store, which is rejected from then on.

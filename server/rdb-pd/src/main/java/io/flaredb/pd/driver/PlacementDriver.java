@@ -2,7 +2,6 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
@@ -24,6 +23,7 @@ import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
 import io.flaredb.pd.unsafe.RecoveryCoordinator;
 import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;

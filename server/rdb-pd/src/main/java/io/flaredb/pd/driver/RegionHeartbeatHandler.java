@@ -19,7 +19,12 @@ import java.util.List;
  * leader may not yet have applied the descriptor that its predecessor reported, and heartbeats can
  * be delayed. Stale information is ignored. Only {@link RangeChangeAssembler} changes key ranges.
  */
-record RegionHeartbeatHandler(RegionHeartbeatRequest heartbeat) {
+final class RegionHeartbeatHandler {
+    private final RegionHeartbeatRequest heartbeat;
+
+    RegionHeartbeatHandler(RegionHeartbeatRequest heartbeat) {
+        this.heartbeat = heartbeat;
+    }
 
     /**
      * Computes the metadata change for this heartbeat, or throws to reject it.

@@ -17,13 +17,29 @@ import java.util.List;
  * Processes a store's region heartbeats, with one commit for all of their new leaders and peers.
  * Thread-safe.
  */
-record RegionHeartbeatProcessor(
-        MetadataStore metadata,
-        RouteUpdater routes,
-        RouteDisputes disputes,
-        RegionStatsCache stats,
-        ActivityTracker activity,
-        StepCoordinator steps) {
+final class RegionHeartbeatProcessor {
+    private final MetadataStore metadata;
+    private final RouteUpdater routes;
+    private final RouteDisputes disputes;
+    private final RegionStatsCache stats;
+    private final ActivityTracker activity;
+    private final StepCoordinator steps;
+
+    RegionHeartbeatProcessor(
+            MetadataStore metadata,
+            RouteUpdater routes,
+            RouteDisputes disputes,
+            RegionStatsCache stats,
+            ActivityTracker activity,
+            StepCoordinator steps) {
+        this.metadata = metadata;
+        this.routes = routes;
+        this.disputes = disputes;
+        this.stats = stats;
+        this.activity = activity;
+        this.steps = steps;
+    }
+
     /**
      * Returns a response for each heartbeat, or throws if one is invalid. In that case no step has
      * advanced.

@@ -1,13 +1,13 @@
 package io.flaredb.pd.driver;
 
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_CHANGED_REGIONS;
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_SERVICES;
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_CHANGED_REGIONS;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_SERVICES;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;

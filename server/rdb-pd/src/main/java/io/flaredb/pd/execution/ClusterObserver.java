@@ -1,6 +1,5 @@
 package io.flaredb.pd.execution;
 
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.heartbeat.RegionStatsCache;
 import io.flaredb.pd.heartbeat.StoreMonitor;
 import io.flaredb.pd.metadata.ClusterState;
@@ -11,6 +10,7 @@ import io.flaredb.pd.schedule.RegionView;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.StepLimits;
 import io.flaredb.pd.schedule.StoreView;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
@@ -28,14 +28,35 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /** Combines the metadata and the heartbeats into the input of the schedulers. Thread-safe. */
-record ClusterObserver(
-        StoreMonitor storeMonitor,
-        RegionStatsCache regionStats,
-        StoreStability stability,
-        MergeTimer mergeTimer,
-        Supplier<RegionSettings> regionSettings,
-        LongSupplier nanoClock,
-        long termStartNanos) {
+final class ClusterObserver {
+    private final StoreMonitor storeMonitor;
+    private final RegionStatsCache regionStats;
+    private final StoreStability stability;
+    private final MergeTimer mergeTimer;
+    private final Supplier<RegionSettings> regionSettings;
+    private final LongSupplier nanoClock;
+    private final long termStartNanos;
+
+    ClusterObserver(
+            StoreMonitor storeMonitor,
+            RegionStatsCache regionStats,
+            StoreStability stability,
+            MergeTimer mergeTimer,
+            Supplier<RegionSettings> regionSettings,
+            LongSupplier nanoClock,
+            long termStartNanos) {
+        this.storeMonitor = storeMonitor;
+        this.regionStats = regionStats;
+        this.stability = stability;
+        this.mergeTimer = mergeTimer;
+        this.regionSettings = regionSettings;
+        this.nanoClock = nanoClock;
+        this.termStartNanos = termStartNanos;
+    }
+
+    RegionSettings regionSettings() {
+        return regionSettings.get();
+    }
 
     /** Returns whether the term is so new that healthy stores may not have reported yet. */
     boolean isWarmingUp() {

@@ -1,6 +1,5 @@
 package io.flaredb.pd.execution;
 
-import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
 import io.flaredb.pd.metadata.ClusterState;
@@ -10,6 +9,7 @@ import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.Schedulers;
+import io.flaredb.proto.limit.ClusterLimits;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.ListSchedulersResponse;
@@ -27,8 +27,7 @@ import java.util.function.Function;
  * Serves the requests that control the schedulers: cluster settings, pausing and decommissioning.
  * Queries do not block. Changes are idempotent and block until they are committed. Thread-safe.
  */
-public record SchedulingAdmin(
-        MetadataStore metadata, StepCoordinator coordinator, Duration maxStoreDownTime) {
+public final class SchedulingAdmin {
     /** The highest configurable number of replicas per region. */
     public static final int MAX_REPLICAS = ClusterLimits.MAX_REPLICAS;
 
@@ -37,10 +36,21 @@ public record SchedulingAdmin(
 
     private static final int MAX_PRINTED_NAME_LENGTH = 64;
 
+    private final MetadataStore metadata;
+    private final StepCoordinator coordinator;
+    private final Duration maxStoreDownTime;
+
+    public SchedulingAdmin(
+            MetadataStore metadata, StepCoordinator coordinator, Duration maxStoreDownTime) {
+        this.metadata = metadata;
+        this.coordinator = coordinator;
+        this.maxStoreDownTime = maxStoreDownTime;
+    }
+
     public GetConfigResponse config() {
         return GetConfigResponse.newBuilder()
                 .setConfig(metadata.current().config())
-                .setRegionSettings(coordinator.observer().regionSettings().get())
+                .setRegionSettings(coordinator.observer().regionSettings())
                 .setClusterVersion(metadata.current().clusterVersion())
                 .setMaxStoreDownTimeMs(maxStoreDownTime.toMillis())
                 .build();

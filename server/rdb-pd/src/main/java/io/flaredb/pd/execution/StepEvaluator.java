@@ -20,15 +20,30 @@ import org.jspecify.annotations.Nullable;
  * Derives the next action for a step from its region's latest heartbeat. The stage of a step
  * follows from the region's peers, so a new leader of the placement driver continues the step
  * without repeating a stage.
- *
- * @param attempts the number of instructions that have not changed the region
  */
-record StepEvaluator(
-        ClusterObserver observer,
-        ClusterState state,
-        RegionHeartbeatRequest heartbeat,
-        int attempts) {
+final class StepEvaluator {
     private static final int MAX_ADD_ATTEMPTS = 5;
+
+    private final ClusterObserver observer;
+    private final ClusterState state;
+    private final RegionHeartbeatRequest heartbeat;
+    private final int attempts;
+
+    /**
+     * Creates the service.
+     *
+     * @param attempts the number of instructions that have not changed the region
+     */
+    StepEvaluator(
+            ClusterObserver observer,
+            ClusterState state,
+            RegionHeartbeatRequest heartbeat,
+            int attempts) {
+        this.observer = observer;
+        this.state = state;
+        this.heartbeat = heartbeat;
+        this.attempts = attempts;
+    }
 
     StepAction evaluate(Step step) {
         if (heartbeat.getChangeRunning()) {

@@ -1,6 +1,6 @@
 package io.flaredb.pd.execution;
 
-import io.flaredb.bytes.internal.HeartbeatLimits;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;

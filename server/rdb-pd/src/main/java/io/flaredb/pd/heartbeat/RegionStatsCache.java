@@ -1,8 +1,8 @@
 package io.flaredb.pd.heartbeat;
 
 import com.google.common.math.LongMath;
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.pd.schedule.RegionLoad;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;

@@ -15,9 +15,15 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** Asks other processes which member they run. Each probe also announces this member's address. */
-record MemberProber(PdNode node) {
+final class MemberProber {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final int MAX_ADDRESS_LENGTH = 260;
+
+    private final PdNode node;
+
+    MemberProber(PdNode node) {
+        this.node = node;
+    }
 
     /** Starts a probe of a valid "host:port". */
     OneShotCall<ProbeMemberResponse> start(String address) {

@@ -1,6 +1,5 @@
 package io.flaredb.pd.membership;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.replication.LeaderTerm;
@@ -19,6 +18,7 @@ import io.flaredb.proto.pd.RemoveMemberResponse;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import io.flaredb.proto.pd.TransferPdLeaderResponse;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.runtime.TickExecutor;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.List;

@@ -36,10 +36,20 @@ import java.util.function.ToLongFunction;
 /**
  * Serves the requests of the Auth service of authpb.proto during one leader term. A rejected
  * request throws {@link PlacementDriverException}. Thread-safe.
- *
- * @param wallClock milliseconds since the Unix epoch
  */
-public record PolicyAdmin(MetadataStore metadata, LongSupplier wallClock) {
+public final class PolicyAdmin {
+    private final MetadataStore metadata;
+    private final LongSupplier wallClock;
+
+    /**
+     * Creates the service.
+     *
+     * @param wallClock milliseconds since the Unix epoch
+     */
+    public PolicyAdmin(MetadataStore metadata, LongSupplier wallClock) {
+        this.metadata = metadata;
+        this.wallClock = wallClock;
+    }
 
     /** Returns the committed policy with the user root and without token hashes. Never blocks. */
     public GetPolicyResponse describe() {

@@ -1,6 +1,5 @@
 package io.flaredb.pd.policy;
 
-import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -9,6 +8,7 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.PolicyDistributionGrpc;
 import io.flaredb.proto.auth.PushPolicyRequest;
 import io.flaredb.proto.auth.PushPolicyResponse;
+import io.flaredb.proto.limit.ProtocolTimeouts;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;
@@ -26,18 +26,33 @@ import org.slf4j.LoggerFactory;
  * Sends a committed access policy to all stores and PD members, so that a change is in force when
  * its request returns. A store that misses a push receives the policy with its next heartbeat, and
  * a member receives it through Raft. Thread-safe.
- *
- * @param isStoreDown tests whether a store has stopped sending heartbeats
  */
-public record PolicyPusher(
-        long clusterId,
-        MetadataStore metadata,
-        ChannelCredentials credentials,
-        LongPredicate isStoreDown) {
+public final class PolicyPusher {
     private static final Logger LOG = LoggerFactory.getLogger(PolicyPusher.class);
 
     /** A client gives one attempt of a change more than this time. */
     private static final Duration TIMEOUT = ProtocolTimeouts.POLICY_CONFIRMATION;
+
+    private final long clusterId;
+    private final MetadataStore metadata;
+    private final ChannelCredentials credentials;
+    private final LongPredicate isStoreDown;
+
+    /**
+     * Creates the service.
+     *
+     * @param isStoreDown tests whether a store has stopped sending heartbeats
+     */
+    public PolicyPusher(
+            long clusterId,
+            MetadataStore metadata,
+            ChannelCredentials credentials,
+            LongPredicate isStoreDown) {
+        this.clusterId = clusterId;
+        this.metadata = metadata;
+        this.credentials = credentials;
+        this.isStoreDown = isStoreDown;
+    }
 
     /**
      * Pushes a policy, and waits up to two seconds for the processes that are not known to be down.

@@ -1,7 +1,6 @@
 package io.flaredb.pd.rebuild;
 
 import com.google.common.util.concurrent.Uninterruptibles;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.pd.metadata.StoreRecord;
@@ -12,6 +11,7 @@ import io.flaredb.proto.recovery.GetGenerationRequest;
 import io.flaredb.proto.recovery.GetGenerationResponse;
 import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.rpc.address.OneShotCall;
+import io.flaredb.runtime.TickExecutor;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;

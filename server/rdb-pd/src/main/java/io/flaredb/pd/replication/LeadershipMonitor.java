@@ -1,12 +1,12 @@
 package io.flaredb.pd.replication;
 
 import com.google.common.util.concurrent.Uninterruptibles;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.StorageEngine;

@@ -7,9 +7,15 @@ import java.util.function.ToLongFunction;
  * Transfers leaderships to even out first the requests to hot regions, and then the number of
  * leaders per store.
  */
-record LeaderBalancer(SchedulePlan plan) {
+final class LeaderBalancer {
     /** Differences below this share of a store's requests are normal fluctuation. */
     private static final double RATE_TOLERANCE = 0.25;
+
+    private final SchedulePlan plan;
+
+    LeaderBalancer(SchedulePlan plan) {
+        this.plan = plan;
+    }
 
     void run() {
         balance(store -> store.hotRate, this::trySpreadRequests);

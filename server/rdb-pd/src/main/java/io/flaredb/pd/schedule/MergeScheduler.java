@@ -7,7 +7,13 @@ package io.flaredb.pd.schedule;
  * <p>A merge needs both regions on the same stores, so the smaller one moves first. The pairs do
  * not depend on the steps in flight, so successive rounds work on the same pairs.
  */
-record MergeScheduler(SchedulePlan plan) {
+final class MergeScheduler {
+    private final SchedulePlan plan;
+
+    MergeScheduler(SchedulePlan plan) {
+        this.plan = plan;
+    }
+
     void run() {
         int lastPaired = -1;
         for (int i = 1; i < plan.regions.size(); i++) {

@@ -19,7 +19,15 @@ import org.jspecify.annotations.Nullable;
  * <p>The regions with the fewest responsive replicas come first. A lost replica stays in the region
  * until another one replaces it, because its store may still return.
  */
-record RepairScheduler(SchedulePlan plan, int replicas) {
+final class RepairScheduler {
+    private final SchedulePlan plan;
+    private final int replicas;
+
+    RepairScheduler(SchedulePlan plan, int replicas) {
+        this.plan = plan;
+        this.replicas = replicas;
+    }
+
     RepairScheduler(SchedulePlan plan) {
         this(plan, plan.cluster.replicas());
     }

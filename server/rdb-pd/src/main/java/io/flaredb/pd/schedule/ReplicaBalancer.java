@@ -9,9 +9,15 @@ import java.util.stream.Stream;
  * Evens out the bytes per store, as far as the zones and the disks allow. It prefers to move
  * followers, because moving a leader also interrupts the region's requests.
  */
-record ReplicaBalancer(SchedulePlan plan) {
+final class ReplicaBalancer {
     /** Differences below this share of a store's data are within the error of the estimates. */
     private static final double TOLERANCE = 0.05;
+
+    private final SchedulePlan plan;
+
+    ReplicaBalancer(SchedulePlan plan) {
+        this.plan = plan;
+    }
 
     void run() {
         BalanceQueue.run(

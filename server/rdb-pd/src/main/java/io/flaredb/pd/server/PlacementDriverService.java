@@ -278,7 +278,7 @@ final class PlacementDriverService implements BindableService {
     }
 
     private static GetRegionResponse getRegion(TopologyView view, GetRegionRequest request) {
-        var response = GetRegionResponse.newBuilder().setClusterId(view.driver().clusterId());
+        var response = GetRegionResponse.newBuilder().setClusterId(view.clusterId());
         view.route(bound("key", request.getKey())).ifPresent(response::setRoute);
         return response.build();
     }
@@ -296,7 +296,7 @@ final class PlacementDriverService implements BindableService {
                 page.size() == request.getLimit()
                         && !page.getLast().getRegion().getEndKey().isEmpty();
         return ScanRegionsResponse.newBuilder()
-                .setClusterId(view.driver().clusterId())
+                .setClusterId(view.clusterId())
                 .addAllRoutes(page)
                 .setMore(page.size() < routes.size() || endsAtLimit)
                 .build();

@@ -28,8 +28,20 @@ import java.util.Optional;
  * placement driver that has keys and is open to all users comes from here. See {@link
  * BoundaryMask}.
  */
-record TopologyView(PlacementDriver driver, Privileges caller) {
+final class TopologyView {
     private static final int MAX_SPARE_STORES = 3;
+
+    private final PlacementDriver driver;
+    private final Privileges caller;
+
+    TopologyView(PlacementDriver driver, Privileges caller) {
+        this.driver = driver;
+        this.caller = caller;
+    }
+
+    long clusterId() {
+        return driver.clusterId();
+    }
 
     /** Returns the route that contains a key, which may be that of a gap. */
     Optional<RegionRoute> route(Bytes key) {

@@ -2,8 +2,8 @@ package io.flaredb.pd.tso;
 
 import static io.flaredb.pd.PlacementDriverException.InvalidRequest.checkBetween;
 
-import io.flaredb.bytes.internal.ClusterLimits;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.proto.limit.ClusterLimits;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import java.time.Duration;
 

@@ -2,8 +2,8 @@ package io.flaredb.pd.tso;
 
 import static java.lang.Long.compareUnsigned;
 
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.TickExecutor;
 import java.time.Duration;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;

@@ -21,10 +21,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Queries stores for the Raft state of their replicas. Thread-safe. */
-record ReplicaCollector(long clusterId, ChannelCredentials credentials) {
+final class ReplicaCollector {
     private static final Logger LOG = LoggerFactory.getLogger(ReplicaCollector.class);
     private static final long TIMEOUT_SECONDS = 3;
     private static final int MAX_CONCURRENT_QUERIES = 64;
+
+    private final long clusterId;
+    private final ChannelCredentials credentials;
+
+    ReplicaCollector(long clusterId, ChannelCredentials credentials) {
+        this.clusterId = clusterId;
+        this.credentials = credentials;
+    }
 
     /** Returns the replicas by store ID. A store that does not respond has no entry. Blocks. */
     Map<Long, List<ReplicaState>> collect(Collection<StoreRecord> stores) {

@@ -1,7 +1,5 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
@@ -14,6 +12,8 @@ import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.traffic.RequestErrors;
 import io.grpc.BindableService;
 import io.grpc.Context;

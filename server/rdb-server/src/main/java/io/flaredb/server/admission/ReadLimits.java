@@ -1,6 +1,6 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.runtime.HeapBudget;
 
 /**
  * The thread and memory limits for reads. When a limit is reached, the store rejects reads with

@@ -1,7 +1,5 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -9,6 +7,8 @@ import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;

@@ -1,10 +1,10 @@
 package io.flaredb.server.change;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;

@@ -2,11 +2,11 @@ package io.flaredb.server.change;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ReplacePeer;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.extension.NamespaceGuard;

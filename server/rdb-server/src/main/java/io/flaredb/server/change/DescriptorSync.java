@@ -1,13 +1,13 @@
 package io.flaredb.server.change;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;

@@ -1,9 +1,9 @@
 package io.flaredb.server.change;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.NotCaughtUpException;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;

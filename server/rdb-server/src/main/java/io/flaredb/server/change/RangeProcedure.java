@@ -1,11 +1,11 @@
 package io.flaredb.server.change;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.logging.LogBurstLimiter;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;

@@ -22,7 +22,13 @@ import java.util.function.Consumer;
  * <p>The checks fail with {@link ChangeRejectedException}. A store that does not respond counts as
  * having no snapshots.
  */
-record ReadSnapshotGuard(StoreAdminClient stores) {
+final class ReadSnapshotGuard {
+    private final StoreAdminClient stores;
+
+    ReadSnapshotGuard(StoreAdminClient stores) {
+        this.stores = stores;
+    }
+
     CompletableFuture<?> checkRemoval(Region region, List<Peer> alive, Peer removed) {
         int minority = (region.getPeersCount() - 1) / 2;
         return holders(region.getId(), alive)

@@ -1,8 +1,8 @@
 package io.flaredb.server.change;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionDescriptors;

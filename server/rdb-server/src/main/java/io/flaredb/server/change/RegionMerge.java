@@ -2,7 +2,6 @@ package io.flaredb.server.change;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
@@ -10,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;

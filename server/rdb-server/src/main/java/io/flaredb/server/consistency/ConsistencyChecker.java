@@ -1,6 +1,6 @@
 package io.flaredb.server.consistency;
 
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_INCONSISTENCIES;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_INCONSISTENCIES;
 
 import com.google.common.collect.Comparators;
 import io.flaredb.bytes.KeyRange;

@@ -2,12 +2,12 @@ package io.flaredb.server.expiry;
 
 import com.google.common.annotations.VisibleForTesting;
 import com.google.common.util.concurrent.Uninterruptibles;
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.region.LeaderTenure;

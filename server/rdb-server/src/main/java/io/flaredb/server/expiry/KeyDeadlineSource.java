@@ -21,9 +21,16 @@ import org.jspecify.annotations.Nullable;
 /**
  * Reads the deadlines of CAS keys from the expiry index. A key that has a lease has no deadline.
  */
-public record KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits)
-        implements DeadlineSource {
+public final class KeyDeadlineSource implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
+
+    private final StorageEngine engine;
+    private final LockWaitQueue lockWaits;
+
+    public KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits) {
+        this.engine = engine;
+        this.lockWaits = lockWaits;
+    }
 
     @Override
     public String kind() {

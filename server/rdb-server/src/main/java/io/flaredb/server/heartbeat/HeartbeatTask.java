@@ -1,16 +1,16 @@
 package io.flaredb.server.heartbeat;
 
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_BATCH_REGIONS;
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_CHANGED_REGIONS;
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_BATCH_REGIONS;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_CHANGED_REGIONS;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_LEADERLESS_REGIONS;
 
 import com.google.common.collect.Lists;
-import io.flaredb.bytes.internal.HeartbeatLimits;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.epoch.RegionEpochs;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.proto.pd.ProcessStats;

@@ -1,6 +1,6 @@
 package io.flaredb.server.heartbeat;
 
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_STEP_ERROR_LENGTH;
 
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;

@@ -1,9 +1,9 @@
 package io.flaredb.server.history;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;

@@ -18,9 +18,16 @@ import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Gives the expiry scheduler the deadlines of leases. Thread-safe. */
-public record LeaseDeadlineSource(StorageEngine engine, ClusterVersion version)
-        implements DeadlineSource {
+public final class LeaseDeadlineSource implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
+
+    private final StorageEngine engine;
+    private final ClusterVersion version;
+
+    public LeaseDeadlineSource(StorageEngine engine, ClusterVersion version) {
+        this.engine = engine;
+        this.version = version;
+    }
 
     @Override
     public String kind() {

@@ -2,13 +2,13 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.ExpireAttached.Attachment;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.engine.LeaseKeyIndex;

@@ -2,11 +2,11 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
@@ -22,15 +22,24 @@ import java.util.function.Supplier;
 /**
  * Calls the leaders of the regions of leases. Every read is linearizable. Never blocks.
  * Thread-safe.
- *
- * @param cluster first needed after the store has joined
  */
-public record LeaseLookup(Supplier<ClusterClient> cluster) {
+public final class LeaseLookup {
     /** Keeps a request or a response with key ranges small. */
     public static final int MAX_LEASES_WITH_RANGES = 250;
 
     /** Long enough for an election, and shorter than the client's default timeout. */
     static final Duration TIMEOUT = Duration.ofSeconds(3);
+
+    private final Supplier<ClusterClient> cluster;
+
+    /**
+     * Creates the service.
+     *
+     * @param cluster first needed after the store has joined
+     */
+    public LeaseLookup(Supplier<ClusterClient> cluster) {
+        this.cluster = cluster;
+    }
 
     /** Reports those of the leases that have ended. Fails if any lease could not be read. */
     CompletableFuture<Void> findEnded(Collection<Bytes> leaseIds, Consumer<Bytes> onEnded) {

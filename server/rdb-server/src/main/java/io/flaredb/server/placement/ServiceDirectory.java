@@ -1,6 +1,6 @@
 package io.flaredb.server.placement;
 
-import static io.flaredb.bytes.internal.HeartbeatLimits.MAX_SERVICES;
+import static io.flaredb.proto.limit.HeartbeatLimits.MAX_SERVICES;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.pd.Inconsistency;

@@ -3,8 +3,6 @@ package io.flaredb.server.proxy;
 import static io.flaredb.server.request.RequestFailure.noEffect;
 
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
@@ -24,6 +22,8 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;

@@ -1,8 +1,6 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Deadline;
@@ -19,6 +17,8 @@ import io.flaredb.rpc.auth.BoundaryMask;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -168,7 +168,7 @@ public final class LockProxy {
 
     public void release(
             LockHandle lock, RequestContext context, Responder<ReleaseLockResponse> responder) {
-        BoundaryMask mask = authorizer.access().privilegesOrNone(context.caller()).boundaryMask();
+        BoundaryMask mask = authorizer.privilegesOrNone(context.caller()).boundaryMask();
         forward(
                 lock,
                 context,

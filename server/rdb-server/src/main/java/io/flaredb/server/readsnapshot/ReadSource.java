@@ -17,7 +17,7 @@ import java.util.function.Function;
 import java.util.function.LongSupplier;
 
 /** Selects the data that a read sees: the live data, or the snapshot that its context names. */
-public record ReadSource(StorageEngine engine) {
+public final class ReadSource {
     private static final Set<KvMethod<?, ?>> SNAPSHOT_READS =
             Set.of(
                     KvMethod.RAW_GET,
@@ -30,6 +30,12 @@ public record ReadSource(StorageEngine engine) {
                     KvMethod.CAS_COUNT,
                     KvMethod.LEASE_GET,
                     KvMethod.EXPORT_EXTENSIONS);
+
+    private final StorageEngine engine;
+
+    public ReadSource(StorageEngine engine) {
+        this.engine = engine;
+    }
 
     /**
      * The data that a read sees.

@@ -29,12 +29,20 @@ import java.util.function.BiConsumer;
  * Sends the steps of the snapshot protocol to the stores that lead the regions of a range. A store
  * is addressed by a key of one of those regions. Never blocks. Thread-safe.
  */
-record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
+final class SnapshotProtocol {
     /** For the steps that log an entry in every region. */
     static final Duration LOG_TIMEOUT = Duration.ofSeconds(10);
 
     private static final Duration STEP_TIMEOUT = Duration.ofSeconds(3);
     private static final int MAX_UPDATE_ROUNDS = 4;
+
+    private final ClusterClient cluster;
+    private final KeyRange range;
+
+    SnapshotProtocol(ClusterClient cluster, KeyRange range) {
+        this.cluster = cluster;
+        this.range = range;
+    }
 
     /**
      * Finds the stores one after another.

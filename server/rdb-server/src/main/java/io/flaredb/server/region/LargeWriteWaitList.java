@@ -1,10 +1,10 @@
 package io.flaredb.server.region;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.RejectionReason;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;

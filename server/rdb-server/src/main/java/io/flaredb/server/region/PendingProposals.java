@@ -1,8 +1,8 @@
 package io.flaredb.server.region;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;

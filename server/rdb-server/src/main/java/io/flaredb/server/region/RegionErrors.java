@@ -2,7 +2,6 @@ package io.flaredb.server.region;
 
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.EpochNotMatch;
@@ -19,6 +18,7 @@ import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;

@@ -1,7 +1,6 @@
 package io.flaredb.server.region;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
@@ -18,6 +17,7 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.raft.group.ReadIndexBatcher;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.apply.SnapshotPins;

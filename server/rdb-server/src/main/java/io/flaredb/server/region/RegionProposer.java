@@ -1,11 +1,11 @@
 package io.flaredb.server.region;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.GroupState;
+import io.flaredb.runtime.RejectionReason;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;

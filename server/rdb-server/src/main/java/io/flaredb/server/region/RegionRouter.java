@@ -15,11 +15,21 @@ import org.jspecify.annotations.Nullable;
 /**
  * Finds the peer that a request addresses and rejects misrouted requests. A store serves requests
  * before it has joined a cluster; until then it has no regions. Thread-safe.
- *
- * @param clusterId supplies the store's cluster ID, or 0 if it has never joined a cluster
- * @param peers supplies the store's peers, or null until it has joined
  */
-public record RegionRouter(LongSupplier clusterId, Supplier<@Nullable PeerRegistry> peers) {
+public final class RegionRouter {
+    private final LongSupplier clusterId;
+    private final Supplier<@Nullable PeerRegistry> peers;
+
+    /**
+     * Creates the service.
+     *
+     * @param clusterId supplies the store's cluster ID, or 0 if it has never joined a cluster
+     * @param peers supplies the store's peers, or null until it has joined
+     */
+    public RegionRouter(LongSupplier clusterId, Supplier<@Nullable PeerRegistry> peers) {
+        this.clusterId = clusterId;
+        this.peers = peers;
+    }
 
     /**
      * Returns this store's peer of a region, regardless of its role and epoch.

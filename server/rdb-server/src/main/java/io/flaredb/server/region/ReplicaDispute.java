@@ -1,11 +1,11 @@
 package io.flaredb.server.region;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.runtime.RejectionReason;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;

@@ -1,16 +1,24 @@
 package io.flaredb.server.region;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 
 /** Decides whether a region's replicas have the disk space for a write. Thread-safe. */
-public record ReplicaSpace(StorageEngine engine, RegionPeer region) {
+public final class ReplicaSpace {
+    private final StorageEngine engine;
+    private final RegionPeer region;
+
+    public ReplicaSpace(StorageEngine engine, RegionPeer region) {
+        this.engine = engine;
+        this.region = region;
+    }
+
     /**
      * Checks that this leader and a majority have the disk space for a write that adds data.
      *

@@ -1,11 +1,11 @@
 package io.flaredb.server.region;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

@@ -41,11 +41,22 @@ import java.util.List;
  * Keeps the key-value requests of one sender from revealing the boundaries that its {@link
  * BoundaryMask} hides. A node that forwards a request is its sender, and sees all boundaries.
  */
-record BoundaryGuard(
-        RegionRouter router,
-        KvAuthorizer authorizer,
-        ClusterVersion version,
-        CallerIdentity sender) {
+final class BoundaryGuard {
+    private final RegionRouter router;
+    private final KvAuthorizer authorizer;
+    private final ClusterVersion version;
+    private final CallerIdentity sender;
+
+    BoundaryGuard(
+            RegionRouter router,
+            KvAuthorizer authorizer,
+            ClusterVersion version,
+            CallerIdentity sender) {
+        this.router = router;
+        this.authorizer = authorizer;
+        this.version = version;
+        this.sender = sender;
+    }
 
     enum Path {
         IN_REGION,
@@ -270,6 +281,6 @@ record BoundaryGuard(
     }
 
     private Privileges privileges() {
-        return authorizer.access().privilegesOrNone(sender);
+        return authorizer.privilegesOrNone(sender);
     }
 }

@@ -86,7 +86,7 @@ final class ExtensionOperations {
                                 request.getPayload(),
                                 caller.userName(),
                                 isAdmin,
-                                authorizer.access().policy().getEtcdCaKeysCount() > 0,
+                                authorizer.trustsEtcdCa(),
                                 key -> privileges.allows(KeyAccess.READ, key),
                                 reason -> authorizer.forbid(logName, caller, reason)));
         if (operation.permissions().needsAdmin() && !isAdmin) {

@@ -23,7 +23,12 @@ import org.jspecify.annotations.Nullable;
  * Checks every key and range of a key-value request against the current access policy, and records
  * denials in the audit log. Never blocks. Thread-safe.
  */
-public record KvAuthorizer(AccessControl access) {
+public final class KvAuthorizer {
+    private final AccessControl access;
+
+    public KvAuthorizer(AccessControl access) {
+        this.access = access;
+    }
 
     /**
      * Returns the identity of the user whom a forwarding node names.
@@ -257,5 +262,15 @@ public record KvAuthorizer(AccessControl access) {
     RequestDeniedException forbid(String method, CallerIdentity caller, String reason) {
         return deny(
                 method, caller, Status.PERMISSION_DENIED.withDescription(caller + " " + reason));
+    }
+
+    /** Returns a caller's privileges, which are none if it is not authenticated. */
+    public Privileges privilegesOrNone(CallerIdentity caller) {
+        return access.privilegesOrNone(caller);
+    }
+
+    /** Returns whether the policy names a CA for the clients of the etcd API. */
+    boolean trustsEtcdCa() {
+        return access.policy().getEtcdCaKeysCount() > 0;
     }
 }

@@ -1,7 +1,6 @@
 package io.flaredb.server.request;
 
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
@@ -20,6 +19,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;

@@ -28,7 +28,17 @@ import java.util.Objects;
 /**
  * The entries of the RPCs for the keys of leases in the table of {@link KvOperations}. Thread-safe.
  */
-record LeaseKeyOperations(LeaseKeyIndex index, KvAuthorizer authorizer, LeaseKeyDeleter deleter) {
+final class LeaseKeyOperations {
+    private final LeaseKeyIndex index;
+    private final KvAuthorizer authorizer;
+    private final LeaseKeyDeleter deleter;
+
+    LeaseKeyOperations(LeaseKeyIndex index, KvAuthorizer authorizer, LeaseKeyDeleter deleter) {
+        this.index = index;
+        this.authorizer = authorizer;
+        this.deleter = deleter;
+    }
+
     // The limits of one page of keys.
     private static final int PAGE_KEYS = 1_000;
     private static final int PAGE_BYTES = 1 << 20;

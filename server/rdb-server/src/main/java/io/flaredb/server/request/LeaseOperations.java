@@ -50,11 +50,7 @@ import org.jspecify.annotations.Nullable;
  * The entries of the RPCs for leases in the table of {@link KvOperations}. A lease is protected by
  * its owner instead of by key permissions. Thread-safe.
  */
-record LeaseOperations(
-        StorageEngine engine,
-        KvAuthorizer authorizer,
-        LeaseMonitor monitor,
-        ClusterVersion version) {
+final class LeaseOperations {
     static final int MAX_LEASES_PER_REGION = 200_000;
 
     /** Applies to each region. */
@@ -65,6 +61,22 @@ record LeaseOperations(
 
     /** The number of leases that one request of a listing examines. */
     private static final int LIST_PAGE_LEASES = 1_000;
+
+    private final StorageEngine engine;
+    private final KvAuthorizer authorizer;
+    private final LeaseMonitor monitor;
+    private final ClusterVersion version;
+
+    LeaseOperations(
+            StorageEngine engine,
+            KvAuthorizer authorizer,
+            LeaseMonitor monitor,
+            ClusterVersion version) {
+        this.engine = engine;
+        this.authorizer = authorizer;
+        this.monitor = monitor;
+        this.version = version;
+    }
 
     void addTo(KvOperations table) {
         table.register(KvMethod.LEASE_GRANT, this::grant);

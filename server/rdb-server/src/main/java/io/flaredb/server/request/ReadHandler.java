@@ -1,6 +1,5 @@
 package io.flaredb.server.request;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -9,6 +8,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.LargeWriteWaitList;
@@ -32,17 +32,31 @@ import org.jspecify.annotations.Nullable;
  * then runs in the cheapest place that its context allows: on the transport's event loop if the
  * value is in memory, on the calling thread, or on the read pool. Thread-safe.
  */
-record ReadHandler(
-        RegionRouter router,
-        ReadPool pool,
-        Consistency consistency,
-        LockWaitQueue lockWaits,
-        Consumer<Throwable> onCorruption) {
+final class ReadHandler {
     private static final RequestFailure CANCELLED =
             new RequestFailure(
                     RequestFailure.Code.CANCELLED, "the caller cancelled the read", null);
 
     private static final CompletableFuture<?> NO_WAIT = CompletableFuture.completedFuture(null);
+
+    private final RegionRouter router;
+    private final ReadPool pool;
+    private final Consistency consistency;
+    private final LockWaitQueue lockWaits;
+    private final Consumer<Throwable> onCorruption;
+
+    ReadHandler(
+            RegionRouter router,
+            ReadPool pool,
+            Consistency consistency,
+            LockWaitQueue lockWaits,
+            Consumer<Throwable> onCorruption) {
+        this.router = router;
+        this.pool = pool;
+        this.consistency = consistency;
+        this.lockWaits = lockWaits;
+        this.onCorruption = onCorruption;
+    }
 
     /** A read, and the state of the replica that must not change until the read has finished. */
     private record CheckedRead<R>(

@@ -2,7 +2,6 @@ package io.flaredb.server.request;
 
 import com.google.common.base.Throwables;
 import com.google.common.collect.ImmutableMap;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.kv.transaction.BlockedException;
@@ -11,6 +10,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;

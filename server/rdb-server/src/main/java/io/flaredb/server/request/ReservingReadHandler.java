@@ -27,8 +27,7 @@ import org.jspecify.annotations.Nullable;
  * therefore reads, reserves that part and reads again, until the result lies within the reserved
  * part. Never blocks. Thread-safe.
  */
-record ReservingReadHandler(
-        RegionRouter router, WriteAdmission admission, ReadHandler reads, LockWaitQueue lockWaits) {
+final class ReservingReadHandler {
     /** These reads need the read permission for all that they reserve. */
     static final Set<KvMethod<?, ?>> METHODS =
             Set.of(KvMethod.CAS_GET, KvMethod.CAS_BATCH_GET, KvMethod.CAS_SCAN);
@@ -38,6 +37,22 @@ record ReservingReadHandler(
 
     private static final RaftCommand.Write NO_OP =
             new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
+
+    private final RegionRouter router;
+    private final WriteAdmission admission;
+    private final ReadHandler reads;
+    private final LockWaitQueue lockWaits;
+
+    ReservingReadHandler(
+            RegionRouter router,
+            WriteAdmission admission,
+            ReadHandler reads,
+            LockWaitQueue lockWaits) {
+        this.router = router;
+        this.admission = admission;
+        this.reads = reads;
+        this.lockWaits = lockWaits;
+    }
 
     private record Call<R>(
             LeaderTenure tenure,

@@ -12,8 +12,20 @@ import java.util.List;
  * The entries of the snapshot RPCs in the table of {@link KvOperations}. Any user may open a
  * snapshot, because each read is authorized separately.
  */
-record SnapshotOperations(
-        SnapshotCoordinator coordinator, SnapshotParticipant participant, KvAuthorizer authorizer) {
+final class SnapshotOperations {
+    private final SnapshotCoordinator coordinator;
+    private final SnapshotParticipant participant;
+    private final KvAuthorizer authorizer;
+
+    SnapshotOperations(
+            SnapshotCoordinator coordinator,
+            SnapshotParticipant participant,
+            KvAuthorizer authorizer) {
+        this.coordinator = coordinator;
+        this.participant = participant;
+        this.authorizer = authorizer;
+    }
+
     void addTo(KvOperations table) {
         table.register(
                 KvMethod.SNAPSHOT_OPEN,

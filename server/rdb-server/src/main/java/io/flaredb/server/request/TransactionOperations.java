@@ -2,7 +2,6 @@ package io.flaredb.server.request;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -22,6 +21,7 @@ import io.flaredb.proto.kv.TxnStatusRequest;
 import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
@@ -40,7 +40,15 @@ import java.util.UUID;
 import java.util.function.Function;
 
 /** The entries of {@link KvOperations} for CAS batches, transactions and the two-phase commit. */
-record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer authorizer) {
+final class TransactionOperations {
+    private final TransactionCoordinator coordinator;
+    private final KvAuthorizer authorizer;
+
+    TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer authorizer) {
+        this.coordinator = coordinator;
+        this.authorizer = authorizer;
+    }
+
     void addTo(KvOperations table) {
         table.register(KvMethod.CAS_BATCH, this::batch);
         table.register(KvMethod.COMMIT, this::commit);

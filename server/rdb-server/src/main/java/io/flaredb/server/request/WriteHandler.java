@@ -40,17 +40,37 @@ import org.jspecify.annotations.Nullable;
  * Executes writes, {@code ResolveWrite} and the deletion of a lease's keys through the region's
  * Raft log. Never blocks. Thread-safe.
  */
-record WriteHandler(
-        RegionRouter router,
-        WriteAdmission admission,
-        AttachmentChecker leases,
-        LockWaitQueue lockWaits,
-        SessionOwners owners,
-        KvAuthorizer authorizer,
-        TimeSource clock,
-        ClusterVersion clusterVersion) {
+final class WriteHandler {
     /** An empty request ID means the same as an absent one. The embedded store sends it. */
     private static final RequestId NO_ID = RequestId.getDefaultInstance();
+
+    private final RegionRouter router;
+    private final WriteAdmission admission;
+    private final AttachmentChecker leases;
+    private final LockWaitQueue lockWaits;
+    private final SessionOwners owners;
+    private final KvAuthorizer authorizer;
+    private final TimeSource clock;
+    private final ClusterVersion clusterVersion;
+
+    WriteHandler(
+            RegionRouter router,
+            WriteAdmission admission,
+            AttachmentChecker leases,
+            LockWaitQueue lockWaits,
+            SessionOwners owners,
+            KvAuthorizer authorizer,
+            TimeSource clock,
+            ClusterVersion clusterVersion) {
+        this.router = router;
+        this.admission = admission;
+        this.leases = leases;
+        this.lockWaits = lockWaits;
+        this.owners = owners;
+        this.authorizer = authorizer;
+        this.clock = clock;
+        this.clusterVersion = clusterVersion;
+    }
 
     <R> void write(RegionContext target, KvOperation.Write<R> write, InFlightRequest<R> request) {
         long reservationId = target.getPriority().getTimestamp();

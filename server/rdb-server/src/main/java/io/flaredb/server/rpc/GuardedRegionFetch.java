@@ -14,8 +14,15 @@ import io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 
 /** Rejects a request for a Raft snapshot that the {@link NamespaceGuard} denies. Thread-safe. */
-public record GuardedRegionFetch(RegionRouter router, NamespaceGuard guard)
-        implements ServerInterceptor {
+public final class GuardedRegionFetch implements ServerInterceptor {
+    private final RegionRouter router;
+    private final NamespaceGuard guard;
+
+    public GuardedRegionFetch(RegionRouter router, NamespaceGuard guard) {
+        this.router = router;
+        this.guard = guard;
+    }
+
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {

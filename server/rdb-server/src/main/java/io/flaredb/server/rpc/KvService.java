@@ -1,7 +1,5 @@
 package io.flaredb.server.rpc;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.CasGetRequest;
@@ -10,6 +8,8 @@ import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.KvHandler;
 import io.grpc.BindableService;

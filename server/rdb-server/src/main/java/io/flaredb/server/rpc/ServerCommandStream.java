@@ -1,6 +1,5 @@
 package io.flaredb.server.rpc;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
@@ -12,6 +11,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.AdmissionQueue.Ticket;
 import io.flaredb.server.region.RegionErrors;

@@ -2,13 +2,13 @@ package io.flaredb.server.traffic;
 
 import com.google.common.base.Throwables;
 import com.google.common.collect.Maps;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import java.util.EnumSet;
 import java.util.Map;

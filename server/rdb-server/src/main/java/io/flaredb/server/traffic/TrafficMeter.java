@@ -1,12 +1,12 @@
 package io.flaredb.server.traffic;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;

@@ -1,9 +1,9 @@
 package io.flaredb.server.transaction;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.LinkedHashMap;

@@ -1,10 +1,10 @@
 package io.flaredb.server.transaction;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;

@@ -2,10 +2,10 @@ package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.DataCorruptionException;
@@ -28,17 +28,29 @@ import java.util.function.LongSupplier;
  * locked them, on the read pool, so that a large range does not delay the region's log.
  * Thread-safe.
  */
-record Preparer(
-        StorageEngine engine,
-        Executor readPool,
-        LongSupplier nanoClock,
-        Consumer<Throwable> onCorruption) {
+final class Preparer {
     /** The limit on entries does not bound the work, because their values can be large. */
     static final Duration MAX_SCAN_TIME = Duration.ofSeconds(8);
 
     private static final Duration SLICE = Duration.ofMillis(20);
     private static final int PAGE_KEYS = 4_096;
     private static final int PAGE_BYTES = 256 * 1024;
+
+    private final StorageEngine engine;
+    private final Executor readPool;
+    private final LongSupplier nanoClock;
+    private final Consumer<Throwable> onCorruption;
+
+    Preparer(
+            StorageEngine engine,
+            Executor readPool,
+            LongSupplier nanoClock,
+            Consumer<Throwable> onCorruption) {
+        this.engine = engine;
+        this.readPool = readPool;
+        this.nanoClock = nanoClock;
+        this.onCorruption = onCorruption;
+    }
 
     CompletableFuture<Vote> prepare(
             LeaderTenure tenure,

@@ -1,13 +1,13 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.LockSet;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;

@@ -1,8 +1,5 @@
 package io.flaredb.server.transaction;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.RejectionReason;
-import io.flaredb.bytes.internal.TickExecutor;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -14,6 +11,9 @@ import io.flaredb.proto.kv.TxnPrepareResponse;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
+import io.flaredb.runtime.RejectionReason;
+import io.flaredb.runtime.TickExecutor;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;

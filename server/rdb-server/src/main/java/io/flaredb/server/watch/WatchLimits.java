@@ -1,7 +1,7 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.bytes.internal.ProtocolTimeouts;
+import io.flaredb.proto.limit.ProtocolTimeouts;
+import io.flaredb.runtime.HeapBudget;
 import java.time.Duration;
 
 /**

@@ -2,8 +2,8 @@ package io.flaredb.server.watch;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
@@ -26,7 +26,17 @@ import org.jspecify.annotations.Nullable;
  * Reads the pages of a watch's initial state and of the stored history on the store's read pool.
  * Thread-safe.
  */
-record WatchPageReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
+final class WatchPageReader {
+    private final StorageEngine engine;
+    private final ReadPool pool;
+    private final Consumer<Throwable> onCorruption;
+
+    WatchPageReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
+        this.engine = engine;
+        this.pool = pool;
+        this.onCorruption = onCorruption;
+    }
+
     /**
      * The keys of a range at one position of the region's history.
      *

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
@@ -20,6 +19,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.clock.DowntimeTracker;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.server.clock.StoreClocks;

@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.MergeSource;
@@ -20,6 +19,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.control.ChangeRejectedException;

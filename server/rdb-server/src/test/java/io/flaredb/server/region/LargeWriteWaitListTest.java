@@ -3,9 +3,9 @@ package io.flaredb.server.region;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.HeapBudget;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;

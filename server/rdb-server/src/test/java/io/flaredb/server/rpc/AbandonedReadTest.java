@@ -2,10 +2,10 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;

@@ -3,7 +3,6 @@ package io.flaredb.server.rpc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
@@ -11,6 +10,7 @@ import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.grpc.Context;

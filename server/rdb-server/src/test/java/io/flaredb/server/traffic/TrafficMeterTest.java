@@ -2,7 +2,6 @@ package io.flaredb.server.traffic;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
@@ -13,6 +12,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
 import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
 import io.grpc.Status;
 import java.util.List;

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -12,6 +11,7 @@ import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.CasStep;

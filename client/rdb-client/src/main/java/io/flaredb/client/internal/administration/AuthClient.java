@@ -39,11 +39,17 @@ import java.util.function.Function;
  * Implements the operations on users, roles and tokens. It generates tokens and request IDs.
  * Thread-safe.
  */
-public record AuthClient(AdminCalls calls) implements Auth {
+public final class AuthClient implements Auth {
     private static final String TOKEN_PREFIX = "flaredb_";
     private static final int TOKEN_ID_BYTES = 8;
     private static final int TOKEN_SECRET_BYTES = 32;
     private static final Duration MAX_TTL = Duration.ofDays(3_650);
+
+    private final AdminCalls calls;
+
+    public AuthClient(AdminCalls calls) {
+        this.calls = calls;
+    }
 
     @Override
     public CallerInfo whoAmI() {

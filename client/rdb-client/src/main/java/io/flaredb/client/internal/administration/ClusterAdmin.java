@@ -38,7 +38,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /** Implements {@link Cluster}. Most changes need a remote backend. Thread-safe. */
-public record ClusterAdmin(AdminCalls calls) implements Cluster {
+public final class ClusterAdmin implements Cluster {
+    private final AdminCalls calls;
+
+    public ClusterAdmin(AdminCalls calls) {
+        this.calls = calls;
+    }
 
     @Override
     public long clusterId() {

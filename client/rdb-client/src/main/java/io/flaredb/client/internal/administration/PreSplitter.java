@@ -11,11 +11,17 @@ import java.util.function.Supplier;
  * Implements {@link io.flaredb.client.admin.Cluster#preSplit}. Each request has the client's
  * timeout.
  */
-public record PreSplitter(AdminCalls calls) {
+public final class PreSplitter {
     /**
      * The new regions start on the stores of their parent, which hold a limited number of replicas.
      */
     private static final int MAX_REGIONS = 64;
+
+    private final AdminCalls calls;
+
+    public PreSplitter(AdminCalls calls) {
+        this.calls = calls;
+    }
 
     public void run(long sizeBytes, Supplier<List<Bytes>> sampleKeys) {
         try {

@@ -8,7 +8,14 @@ import java.io.IOException;
  * Compares the entries of a snapshot with those of a base, and writes the differences. A full
  * backup has an empty base. Not thread-safe.
  */
-record DeltaWriter(ChainReader base, BackupWriter out) {
+final class DeltaWriter {
+    private final ChainReader base;
+    private final BackupWriter out;
+
+    DeltaWriter(ChainReader base, BackupWriter out) {
+        this.base = base;
+        this.out = out;
+    }
 
     /** Adds the next entry in {@link ChainReader#ORDER}. */
     void add(BackupEntry entry) throws IOException {

@@ -13,7 +13,13 @@ import java.util.List;
  * Applies the settings of a backup to an empty cluster. It never weakens the cluster's own
  * settings. Idempotent.
  */
-record SettingsRestorer(Cluster cluster) {
+final class SettingsRestorer {
+    private final Cluster cluster;
+
+    SettingsRestorer(Cluster cluster) {
+        this.cluster = cluster;
+    }
+
     void restore(BackupInfo backup) {
         backup.protectedPrefixes().forEach(this::protect);
         if (cluster.settings().replicas() < backup.replicas()) {

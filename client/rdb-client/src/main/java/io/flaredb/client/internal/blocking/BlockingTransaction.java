@@ -23,7 +23,12 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link Transaction} by waiting for the reads of an {@link AsyncTransaction}. */
-public record BlockingTransaction(AsyncTransaction async) implements Transaction {
+public final class BlockingTransaction implements Transaction {
+    private final AsyncTransaction async;
+
+    public BlockingTransaction(AsyncTransaction async) {
+        this.async = async;
+    }
 
     /**
      * Runs a transaction's body on the calling thread until it has committed.

@@ -24,21 +24,38 @@ import org.jspecify.annotations.Nullable;
  * Runs a scan, count or batch get of CAS keys so that it returns one state. It validates the read,
  * repeats it if it is invalid, and finally falls back to a snapshot. Only the snapshot needs the
  * PD. Thread-safe.
- *
- * @param kv sends linearizable reads, and never blocks
- * @param user the user for whom {@code kv} forwards requests, or an empty context
  */
-public record ConsistentReader(
-        KvSender kv,
-        RegionContext user,
-        SnapshotBatcher snapshots,
-        RetryLoop retry,
-        ClientMetrics metrics) {
+public final class ConsistentReader {
     /** Repeating a read of up to this many keys costs much less than a pause of the writes. */
     private static final int SMALL_READ_KEYS = 1_000;
 
     private static final int SMALL_READ_REPEATS = 7;
     private static final int LARGE_READ_REPEATS = 1;
+
+    private final KvSender kv;
+    private final RegionContext user;
+    private final SnapshotBatcher snapshots;
+    private final RetryLoop retry;
+    private final ClientMetrics metrics;
+
+    /**
+     * Creates the service.
+     *
+     * @param kv sends linearizable reads, and never blocks
+     * @param user the user for whom {@code kv} forwards requests, or an empty context
+     */
+    public ConsistentReader(
+            KvSender kv,
+            RegionContext user,
+            SnapshotBatcher snapshots,
+            RetryLoop retry,
+            ClientMetrics metrics) {
+        this.kv = kv;
+        this.user = user;
+        this.snapshots = snapshots;
+        this.retry = retry;
+        this.metrics = metrics;
+    }
 
     /**
      * Returns the result of a run that has seen one state.

@@ -18,7 +18,12 @@ import java.util.List;
  * deduplication of a client. Only the administrative commands of extensions and the console use it.
  * Thread-safe.
  */
-public record ExtensionClient(AdminCalls calls) {
+public final class ExtensionClient {
+    private final AdminCalls calls;
+
+    public ExtensionClient(AdminCalls calls) {
+        this.calls = calls;
+    }
 
     /** Returns a sender that shares the connections, the identity and the timeout of a client. */
     public static ExtensionClient of(FlareDb db) {

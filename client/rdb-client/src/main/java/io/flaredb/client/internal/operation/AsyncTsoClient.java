@@ -6,7 +6,14 @@ import io.flaredb.client.tso.TimestampRange;
 import java.util.concurrent.CompletableFuture;
 
 /** Validates timestamp requests and delegates them to the backend. Thread-safe. */
-public record AsyncTsoClient(Backend backend, OperationRunner runner) implements AsyncTso {
+public final class AsyncTsoClient implements AsyncTso {
+    private final Backend backend;
+    private final OperationRunner runner;
+
+    public AsyncTsoClient(Backend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
+    }
 
     @Override
     public CompletableFuture<Long> next() {

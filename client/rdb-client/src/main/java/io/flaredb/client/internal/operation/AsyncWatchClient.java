@@ -19,9 +19,18 @@ import java.util.concurrent.Flow;
  * Implements {@link AsyncWatches}. A watch counts as an operation until it is established.
  * Thread-safe.
  */
-public record AsyncWatchClient(
-        WatchManager manager, WatchTransport transport, OperationRunner runner)
-        implements AsyncWatches {
+public final class AsyncWatchClient implements AsyncWatches {
+    private final WatchManager manager;
+    private final WatchTransport transport;
+    private final OperationRunner runner;
+
+    public AsyncWatchClient(
+            WatchManager manager, WatchTransport transport, OperationRunner runner) {
+        this.manager = manager;
+        this.transport = transport;
+        this.runner = runner;
+    }
+
     /** Creates a client that opens its streams with the transport of the manager. */
     public AsyncWatchClient(WatchManager manager, OperationRunner runner) {
         this(manager, manager.transport(), runner);

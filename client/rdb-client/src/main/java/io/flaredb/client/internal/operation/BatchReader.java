@@ -27,21 +27,38 @@ import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 
-/**
- * Sends a request for a list of keys or lease IDs to their regions.
- *
- * @param template the request without its context and its list
- * @param keysField the field of the request that has the list
- * @param decoder converts a response, given the keys that were requested
- * @param <V> the result for one key
- */
-public record BatchReader<Q, R, V>(
-        KvSender kv,
-        KvMethod<Q, R> method,
-        Q template,
-        String keysField,
-        BiFunction<List<Bytes>, R, Part<V>> decoder,
-        Deadline deadline) {
+/** Sends a request for a list of keys or lease IDs to their regions. */
+public final class BatchReader<Q, R, V> {
+    private final KvSender kv;
+    private final KvMethod<Q, R> method;
+    private final Q template;
+    private final String keysField;
+    private final BiFunction<List<Bytes>, R, Part<V>> decoder;
+    private final Deadline deadline;
+
+    /**
+     * Creates the service.
+     *
+     * @param template the request without its context and its list
+     * @param keysField the field of the request that has the list
+     * @param decoder converts a response, given the keys that were requested
+     * @param <V> the result for one key
+     */
+    public BatchReader(
+            KvSender kv,
+            KvMethod<Q, R> method,
+            Q template,
+            String keysField,
+            BiFunction<List<Bytes>, R, Part<V>> decoder,
+            Deadline deadline) {
+        this.kv = kv;
+        this.method = method;
+        this.template = template;
+        this.keysField = keysField;
+        this.decoder = decoder;
+        this.deadline = deadline;
+    }
+
     /**
      * The content of one response.
      *

@@ -20,7 +20,14 @@ import java.util.concurrent.CompletableFuture;
  * Executes a validated batch write. A raw batch is split by region. A CAS batch goes to the region
  * of its lowest key, whose leader coordinates the others.
  */
-public record BatchWriter(KvSender kv, Deadline deadline) {
+public final class BatchWriter {
+    private final KvSender kv;
+    private final Deadline deadline;
+
+    public BatchWriter(KvSender kv, Deadline deadline) {
+        this.kv = kv;
+        this.deadline = deadline;
+    }
 
     /** Writes raw keys with one atomic write per region. A denied key fails all of them. */
     public CompletableFuture<Void> putAll(List<KeyValue> entries) {

@@ -23,7 +23,15 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 
 /** Makes the regions of leases list more key ranges. Only for nodes. */
-public record LeaseRangeRequests(KvSender kv, Deadline deadline) {
+public final class LeaseRangeRequests {
+    private final KvSender kv;
+    private final Deadline deadline;
+
+    public LeaseRangeRequests(KvSender kv, Deadline deadline) {
+        this.kv = kv;
+        this.deadline = deadline;
+    }
+
     /**
      * Makes leases list more key ranges.
      *

@@ -38,10 +38,18 @@ import java.util.stream.Stream;
  * sessions, log positions, metrics or response times. All those regions therefore get a read of the
  * same size, and only an ID that turns out to have a lease is used further.
  */
-public record LeaseScreen(KvSender kv, Deadline deadline) {
+public final class LeaseScreen {
 
     /** The most suspects and decoys that one call may read. */
     private static final int MAX_READS = 100_000;
+
+    private final KvSender kv;
+    private final Deadline deadline;
+
+    public LeaseScreen(KvSender kv, Deadline deadline) {
+        this.kv = kv;
+        this.deadline = deadline;
+    }
 
     /** The unaligned IDs of a call that have one first byte, and the regions of that byte. */
     private record Neighbors(List<Bytes> ids, List<KeyRange> regions) {

@@ -26,10 +26,22 @@ import java.util.concurrent.ConcurrentLinkedQueue;
  * same deletion. If the region turns out to be smaller, the part is split again, unless it has been
  * applied.
  */
-public record RangeDeleter(
-        KvSender kv, KvMethod<DeleteRangeRequest, DeleteRangeResponse> method, Deadline deadline) {
+public final class RangeDeleter {
     /** Limits the load of one deletion on the stores. The remaining parts wait for a free slot. */
     static final int MAX_CONCURRENT_REGIONS = 16;
+
+    private final KvSender kv;
+    private final KvMethod<DeleteRangeRequest, DeleteRangeResponse> method;
+    private final Deadline deadline;
+
+    public RangeDeleter(
+            KvSender kv,
+            KvMethod<DeleteRangeRequest, DeleteRangeResponse> method,
+            Deadline deadline) {
+        this.kv = kv;
+        this.method = method;
+        this.deadline = deadline;
+    }
 
     /**
      * Locates all regions and authorizes the range before the first write, so a failed lookup or a

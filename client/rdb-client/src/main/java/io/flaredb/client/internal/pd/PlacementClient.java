@@ -2,7 +2,6 @@ package io.flaredb.client.internal.pd;
 
 import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -28,6 +27,7 @@ import io.flaredb.proto.auth.CreateTokenResponse;
 import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.WhoAmIRequest;
 import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.limit.ProtocolTimeouts;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;

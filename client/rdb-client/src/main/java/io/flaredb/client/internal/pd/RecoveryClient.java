@@ -20,7 +20,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
 /** Plans and runs unsafe region recoveries through the placement driver. Thread-safe. */
-public record RecoveryClient(PlacementClient placement, RetryLoop retry) {
+public final class RecoveryClient {
+    private final PlacementClient placement;
+    private final RetryLoop retry;
+
+    public RecoveryClient(PlacementClient placement, RetryLoop retry) {
+        this.placement = placement;
+        this.retry = retry;
+    }
 
     public CompletableFuture<RecoveryPlan> plan(Set<Long> lostStoreIds, Deadline deadline) {
         var request = RecoverRegionsRequest.newBuilder().addAllLostStoreIds(lostStoreIds);

@@ -33,14 +33,28 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
-record AsyncRecipeClient(
-        RecipeResources shared,
-        AsyncWatches watches,
-        Executor listenerThreads,
-        OperationRunner runner,
-        Duration requestTimeout,
-        Executor completionExecutor)
-        implements AsyncRecipes {
+final class AsyncRecipeClient implements AsyncRecipes {
+    private final RecipeResources shared;
+    private final AsyncWatches watches;
+    private final Executor listenerThreads;
+    private final OperationRunner runner;
+    private final Duration requestTimeout;
+    private final Executor completionExecutor;
+
+    AsyncRecipeClient(
+            RecipeResources shared,
+            AsyncWatches watches,
+            Executor listenerThreads,
+            OperationRunner runner,
+            Duration requestTimeout,
+            Executor completionExecutor) {
+        this.shared = shared;
+        this.watches = watches;
+        this.listenerThreads = listenerThreads;
+        this.runner = runner;
+        this.requestTimeout = requestTimeout;
+        this.completionExecutor = completionExecutor;
+    }
 
     @Override
     public AsyncDistributedLock lock(Bytes name, Duration ttl) {

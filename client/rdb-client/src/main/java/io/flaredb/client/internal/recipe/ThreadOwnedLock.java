@@ -12,10 +12,19 @@ import java.util.concurrent.locks.Condition;
 import org.jspecify.annotations.Nullable;
 
 /** Adds ownership and reentrancy to a {@link DistributedLock}. Thread-safe. */
-record ThreadOwnedLock(String name, DistributedLock distributed, LocalLockTable table)
-        implements FlareDbLock {
+final class ThreadOwnedLock implements FlareDbLock {
     /** 292 years, which the client treats as no timeout. */
     private static final long FOREVER_NANOS = Long.MAX_VALUE;
+
+    private final String name;
+    private final DistributedLock distributed;
+    private final LocalLockTable table;
+
+    ThreadOwnedLock(String name, DistributedLock distributed, LocalLockTable table) {
+        this.name = name;
+        this.distributed = distributed;
+        this.table = table;
+    }
 
     @Override
     public void lock() {

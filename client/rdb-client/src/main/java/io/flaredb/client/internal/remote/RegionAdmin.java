@@ -40,12 +40,18 @@ import java.util.concurrent.CompletableFuture;
  * Executes splits, merges, membership changes, leadership transfers and consistency checks through
  * a region's leader. Thread-safe.
  */
-public record RegionAdmin(RegionRequestSender regions) {
+public final class RegionAdmin {
     /** The time limit for finding a leader that starts a consistency check. */
     private static final Duration CHECK_START_TIMEOUT = Duration.ofSeconds(10);
 
     /** The time limit for retrying a replica that is unreachable or not ready. */
     private static final Duration REPLICA_RETRY_TIMEOUT = Duration.ofSeconds(2);
+
+    private final RegionRequestSender regions;
+
+    public RegionAdmin(RegionRequestSender regions) {
+        this.regions = regions;
+    }
 
     public CompletableFuture<?> transferLeader(long regionId, long storeId, Deadline deadline) {
         var request = TransferLeaderRequest.newBuilder().setStoreId(storeId).build();

@@ -21,9 +21,19 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 
 /** Executes the administrative operations that address a store instead of a region. Thread-safe. */
-record StoreAdmin(PlacementClient placement, ChannelPool channels, RetryLoop retry) {
+final class StoreAdmin {
     /** The time limit for retrying a placement driver or store that is unreachable. */
     private static final Duration RETRY_TIMEOUT = Duration.ofSeconds(5);
+
+    private final PlacementClient placement;
+    private final ChannelPool channels;
+    private final RetryLoop retry;
+
+    StoreAdmin(PlacementClient placement, ChannelPool channels, RetryLoop retry) {
+        this.placement = placement;
+        this.channels = channels;
+        this.retry = retry;
+    }
 
     CompletableFuture<CompactionResult> compact(long storeId, Deadline deadline) {
         Deadline lookup = deadline.atMost(RETRY_TIMEOUT);

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -33,6 +32,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SnapshotNotFound;
 import io.flaredb.proto.kv.TxnPrepareRequest;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import java.util.List;
 import java.util.Objects;

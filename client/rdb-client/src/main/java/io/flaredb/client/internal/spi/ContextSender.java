@@ -15,10 +15,21 @@ import org.jspecify.annotations.Nullable;
 /**
  * Adds fields to the context of every request that it sends, such as the user for whom a node
  * forwards it.
- *
- * @param mapper changes the region of each attempt, or throws to abandon the request
  */
-public record ContextSender(KvSender sender, UnaryOperator<RegionRef> mapper) implements KvSender {
+public final class ContextSender implements KvSender {
+    private final KvSender sender;
+    private final UnaryOperator<RegionRef> mapper;
+
+    /**
+     * Creates the service.
+     *
+     * @param mapper changes the region of each attempt, or throws to abandon the request
+     */
+    public ContextSender(KvSender sender, UnaryOperator<RegionRef> mapper) {
+        this.sender = sender;
+        this.mapper = mapper;
+    }
+
     public ContextSender(Supplier<RegionContext> fields, KvSender sender) {
         this(sender, region -> region.withFields(fields.get()));
     }

@@ -19,7 +19,15 @@ import org.jspecify.annotations.Nullable;
  * Makes the first attempt of a read or repeatable request within the process if the store leads the
  * region.
  */
-record LocalFirstSender(ClusterClient.LocalRegions local, KvSender cluster) implements KvSender {
+final class LocalFirstSender implements KvSender {
+    private final ClusterClient.LocalRegions local;
+    private final KvSender cluster;
+
+    LocalFirstSender(ClusterClient.LocalRegions local, KvSender cluster) {
+        this.local = local;
+        this.cluster = cluster;
+    }
+
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
         Region led = local.findLed(key);

@@ -42,7 +42,12 @@ import java.util.stream.Stream;
  * have kept the prefix, as before an upgrade, and must not grant a second lease. Its request ID is
  * therefore resolved first, in all other regions that the first byte can select.
  */
-record ScreenedRequest(ForwardedRequest forwarded) {
+final class ScreenedRequest {
+    private final ForwardedRequest forwarded;
+
+    ScreenedRequest(ForwardedRequest forwarded) {
+        this.forwarded = forwarded;
+    }
 
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
     <Q, R> CompletableFuture<R> start(KvMethod<Q, R> method, Q request) {

@@ -28,17 +28,35 @@ import java.util.function.Supplier;
 /**
  * Implements one run of a transaction with plain linearizable reads, which it merges with the run's
  * own writes. Thread-safe.
- *
- * @param executor completes the reads
  */
-record OptimisticTransaction(
-        ReadWriteSet state,
-        PriorityTracker priority,
-        LoopDetector loops,
-        Deadline deadline,
-        RetriedFunction body,
-        Executor executor)
-        implements AsyncTransaction {
+final class OptimisticTransaction implements AsyncTransaction {
+    private final ReadWriteSet state;
+    private final PriorityTracker priority;
+    private final LoopDetector loops;
+    private final Deadline deadline;
+    private final RetriedFunction body;
+    private final Executor executor;
+
+    /**
+     * Creates the service.
+     *
+     * @param executor completes the reads
+     */
+    OptimisticTransaction(
+            ReadWriteSet state,
+            PriorityTracker priority,
+            LoopDetector loops,
+            Deadline deadline,
+            RetriedFunction body,
+            Executor executor) {
+        this.state = state;
+        this.priority = priority;
+        this.loops = loops;
+        this.deadline = deadline;
+        this.body = body;
+        this.executor = executor;
+    }
+
     @Override
     public void put(Bytes key, Bytes value, Expiry expiry) {
         ArgumentValidator.checkKey(key);

@@ -30,18 +30,34 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Runs the body of a transaction and commits it, again after each conflict. Thread-safe.
- *
- * @param readExecutor completes the reads of a body
- */
-public record TransactionRunner(
-        Backend backend,
-        AsyncCasClient cas,
-        OperationRunner runner,
-        RetryLoop retry,
-        ConflictQueue conflicts,
-        Executor readExecutor) {
+/** Runs the body of a transaction and commits it, again after each conflict. Thread-safe. */
+public final class TransactionRunner {
+    private final Backend backend;
+    private final AsyncCasClient cas;
+    private final OperationRunner runner;
+    private final RetryLoop retry;
+    private final ConflictQueue conflicts;
+    private final Executor readExecutor;
+
+    /**
+     * Creates the service.
+     *
+     * @param readExecutor completes the reads of a body
+     */
+    public TransactionRunner(
+            Backend backend,
+            AsyncCasClient cas,
+            OperationRunner runner,
+            RetryLoop retry,
+            ConflictQueue conflicts,
+            Executor readExecutor) {
+        this.backend = backend;
+        this.cas = cas;
+        this.runner = runner;
+        this.retry = retry;
+        this.conflicts = conflicts;
+        this.readExecutor = readExecutor;
+    }
 
     /** Starts a transaction. Each run of its body starts on {@code executor}. */
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(

@@ -1,9 +1,9 @@
 package io.flaredb.client.internal.transport;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.runtime.RejectionReason;
 import io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 

@@ -2,7 +2,7 @@ package io.flaredb.client.internal.transport;
 
 import com.google.common.collect.Iterables;
 import com.google.common.util.concurrent.RateLimiter;
-import io.flaredb.bytes.internal.TickExecutor;
+import io.flaredb.runtime.TickExecutor;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;

@@ -2,9 +2,9 @@ package io.flaredb.client.internal.retry;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.bytes.internal.ProtocolTimeouts;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.limit.ProtocolTimeouts;
 import org.junit.jupiter.api.Test;
 
 class AttemptTimeoutsTest {

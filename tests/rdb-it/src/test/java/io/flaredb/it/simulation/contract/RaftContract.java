@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
@@ -14,6 +13,7 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.runtime.RejectionReason;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

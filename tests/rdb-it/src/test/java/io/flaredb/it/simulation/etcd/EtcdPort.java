@@ -3,7 +3,6 @@ package io.flaredb.it.simulation.etcd;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.mvcc.EtcdError;
@@ -35,6 +34,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.region.RegionPeer;

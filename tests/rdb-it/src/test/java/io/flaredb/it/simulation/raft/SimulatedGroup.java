@@ -3,7 +3,6 @@ package io.flaredb.it.simulation.raft;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.SimulatedThread;
 import io.flaredb.net.flow.Futures;
@@ -20,6 +19,7 @@ import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.storage.RegionId;
 import java.util.List;

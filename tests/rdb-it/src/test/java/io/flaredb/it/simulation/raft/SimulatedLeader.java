@@ -1,12 +1,12 @@
 package io.flaredb.it.simulation.raft;
 
-import io.flaredb.bytes.internal.RejectionReason;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.runtime.RejectionReason;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.LinkedHashMap;

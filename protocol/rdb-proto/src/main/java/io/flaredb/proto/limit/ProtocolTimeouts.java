@@ -1,4 +1,4 @@
-package io.flaredb.bytes.internal;
+package io.flaredb.proto.limit;
 
 import java.time.Duration;
 

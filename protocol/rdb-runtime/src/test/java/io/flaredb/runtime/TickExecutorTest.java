@@ -1,4 +1,4 @@
-package io.flaredb.bytes.internal;
+package io.flaredb.runtime;
 
 import static java.util.concurrent.TimeUnit.DAYS;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;

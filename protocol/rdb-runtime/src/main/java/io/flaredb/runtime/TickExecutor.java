@@ -1,4 +1,4 @@
-package io.flaredb.bytes.internal;
+package io.flaredb.runtime;
 
 import java.time.Duration;
 import java.util.concurrent.ScheduledFuture;

@@ -1,4 +1,4 @@
-package io.flaredb.bytes.internal;
+package io.flaredb.runtime;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
