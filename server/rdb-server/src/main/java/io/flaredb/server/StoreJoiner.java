@@ -2,7 +2,6 @@ package io.flaredb.server;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
@@ -11,6 +10,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.RegionId;

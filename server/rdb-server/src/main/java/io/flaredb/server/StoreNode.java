@@ -2,7 +2,6 @@ package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
@@ -27,6 +26,7 @@ import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.MembershipVerifier;
 import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.checkpoint.PolicyFile;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.ExpiryScheduler;

@@ -382,23 +382,20 @@ class ArchitectureTest {
     }
 
     @Test
-    void serverUsesTheClientsImplementationOnlyThroughTheClusterClient() {
+    void serverUsesTheClientsImplementationOnlyInItsClusterPackage() {
         assertThat(
                         usesOfClientInternals()
                                 .filter(use -> moduleOf(use.getOriginClass()).equals("server"))
+                                .filter(use ->
+                                        !use.getOriginClass()
+                                                .getPackageName()
+                                                .equals(ROOT + "server.cluster"))
                                 .map(use ->
                                         use.getTargetClass()
                                                 .getName()
                                                 .substring(CLIENT_INTERNAL.length()))
                                 .distinct())
                 .containsExactlyInAnyOrder(
-                        "store.ClusterClient",
-                        "store.ClusterClient$LocalAttempt",
-                        "store.ClusterClient$LocalRegions",
-                        "store.ClusterClient$PageLimit",
-                        "pd.PdChannel",
-                        "recipe.DelegatedLocks",
-                        "recipe.DelegatedLocks$Acquisition",
                         "session.SessionExpiredException",
                         "spi.CrossRegionException",
                         "spi.StoreNotWritableException",

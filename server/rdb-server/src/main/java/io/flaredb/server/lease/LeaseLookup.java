@@ -2,11 +2,11 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;

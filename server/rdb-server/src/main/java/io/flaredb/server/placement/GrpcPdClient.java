@@ -2,8 +2,6 @@ package io.flaredb.server.placement;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.internal.pd.PdChannel;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.net.connect.PdLocator;
@@ -31,6 +29,7 @@ import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.bytes.ByteStrings;
+import io.flaredb.server.cluster.StorePdConnection;
 import io.grpc.ChannelCredentials;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -60,7 +59,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     /** Limits the attempts of one call, because members may redirect to each other. */
     private static final int MAX_ATTEMPTS = 3;
 
-    private final PdChannel channel;
+    private final StorePdConnection channel;
     private final PdLocator locator;
     private final AtomicLong successfulCalls = new AtomicLong();
 
@@ -73,7 +72,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
      * @param endpoints the addresses of one or more nodes or PD members
      */
     public GrpcPdClient(List<HostAndPort> endpoints, ChannelCredentials credentials) {
-        this.channel = ClusterClient.connectToPd(endpoints, credentials, UserAgents.STORE);
+        this.channel = StorePdConnection.open(endpoints, credentials, UserAgents.STORE);
         this.locator = channel.locator();
     }
 

@@ -1,7 +1,6 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -19,6 +18,7 @@ import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.runtime.HeapBudget;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.cluster.DelegatedLocks;
 import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;

@@ -1,8 +1,8 @@
 package io.flaredb.server.proxy;
 
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.memory.MemoryBudget;
+import io.flaredb.server.cluster.ClusterClient;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -2,7 +2,6 @@ package io.flaredb.server.readsnapshot;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.kv.command.SnapshotHandle;
@@ -14,6 +13,7 @@ import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
 import io.flaredb.rpc.bytes.ByteStrings;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;

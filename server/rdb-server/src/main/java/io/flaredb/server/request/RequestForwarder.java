@@ -1,7 +1,7 @@
 package io.flaredb.server.request;
 
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.server.cluster.ClusterClient;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,6 +1,5 @@
 package io.flaredb.server.transaction;
 
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -15,6 +14,7 @@ import io.flaredb.runtime.HeapBudget;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.runtime.TickExecutor;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;

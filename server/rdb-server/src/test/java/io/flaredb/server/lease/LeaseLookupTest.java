@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.cluster.ClusterClient;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
 import java.util.List;

@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;

@@ -24,11 +24,11 @@ import org.jspecify.annotations.Nullable;
  * <p>Lookups that complete immediately are handled in a loop. Recursion would overflow the stack
  * when there are thousands of regions.
  */
-final class KeyPartitioner {
+public final class KeyPartitioner {
     private KeyPartitioner() {}
 
     /** Groups items by the region of their key, preserving their order within each group. */
-    static <T> CompletableFuture<List<List<T>>> group(
+    public static <T> CompletableFuture<List<List<T>>> group(
             KvSender kv, List<T> items, Function<T, Bytes> keyOf, Deadline deadline) {
         return new Grouping<>(kv, items, keyOf, deadline).run();
     }
@@ -39,7 +39,7 @@ final class KeyPartitioner {
     }
 
     /** Returns the whole ranges of the regions that overlap a range, in key order. */
-    static CompletableFuture<List<KeyRange>> regions(
+    public static CompletableFuture<List<KeyRange>> regions(
             KvSender kv, KeyRange range, Deadline deadline) {
         return walk(kv, range, (_, region) -> region, new ArrayList<>(), deadline);
     }
@@ -70,7 +70,7 @@ final class KeyPartitioner {
     }
 
     /** Returns the rest of a range after its first part, or null if there is none. */
-    static @Nullable KeyRange after(KeyRange range, KeyRange firstPart) {
+    public static @Nullable KeyRange after(KeyRange range, KeyRange firstPart) {
         return firstPart.endExclusive().equals(range.endExclusive())
                 ? null
                 : new KeyRange(firstPart.endExclusive(), range.endExclusive());

@@ -30,7 +30,7 @@ import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Sends single attempts to the leader of the placement driver, and tracks it. Thread-safe. */
-sealed class PdConnection implements PdLocator.Transport permits StorePdConnection {
+public class PdConnection implements PdLocator.Transport {
     /** A call that fails after this long is treated as timed out. */
     private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
 
@@ -45,11 +45,11 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     private static final int REFRESH_BACKOFF_FACTOR = 50;
     private static final long MAX_REFRESH_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(30);
 
-    final ChannelPool channels;
-    final Timer timer;
+    private final ChannelPool channels;
+    private final Timer timer;
     private final PdLocator locator;
 
-    PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
+    protected PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
         this.channels = channels;
         this.timer = timer;
         this.locator = new PdLocator(endpoints.stream().map(HostAndPort::toString).toList(), this);
@@ -76,12 +76,12 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     }
 
     /** Keeps the refreshes of many clients from overloading a slow PD. */
-    long refreshBackoffNanos(long durationNanos) {
+    protected long refreshBackoffNanos(long durationNanos) {
         return Backoff.jitter(
                 Math.min(REFRESH_BACKOFF_FACTOR * durationNanos, MAX_REFRESH_BACKOFF_NANOS));
     }
 
-    boolean searchesAtRefresh(long number) {
+    protected boolean searchesAtRefresh(long number) {
         return number % REFRESHES_PER_SEARCH == 0;
     }
 
@@ -89,7 +89,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
         return locator;
     }
 
-    static String name(String address) {
+    protected static String name(String address) {
         return "placement driver at " + address;
     }
 
@@ -129,6 +129,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
                                 deadline));
     }
 
+    /** Makes one attempt to call the leader, and reports a failure to the locator. */
     public <Q, R> CompletableFuture<R> callLeaderAt(
             String address, MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
         return call(address, method, request, deadline.remainingNanos())
@@ -198,7 +199,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     }
 
     /** Converts a failed call into a {@link RetryableException} or an exception of the API. */
-    RuntimeException classify(String address, CallFailedException failed) {
+    protected RuntimeException classify(String address, CallFailedException failed) {
         return ErrorClassifier.ofRead(
                 name(address), channels.explain(HostAndPort.parseReachable(address), failed));
     }
@@ -278,7 +279,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
                         + describeBinding(Long.toUnsignedString(boundClusterId)));
     }
 
-    String describeBinding(String clusterId) {
+    protected String describeBinding(String clusterId) {
         return "this client is bound to cluster " + clusterId;
     }
 

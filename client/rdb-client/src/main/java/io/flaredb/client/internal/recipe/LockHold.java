@@ -16,6 +16,7 @@ import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.recipe.CoordinationLoop.Delay;
 import io.flaredb.client.internal.recipe.LeasePool.PooledLease;
 import io.flaredb.client.lease.Lease;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.net.flow.Futures;
 import java.time.Duration;
@@ -32,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  * The methods of {@link Leadership} are thread-safe. The others are confined to the {@link
  * CoordinationLoop}.
  */
-final class LockHold implements Leadership, LockManager.Contender {
+public final class LockHold implements Leadership, LockManager.Contender {
     /** An uncontended lock that is released within this time needs no watch. */
     private static final long WATCH_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -258,6 +259,11 @@ final class LockHold implements Leadership, LockManager.Contender {
         lease.stopRenewing();
         stopWatching();
         return lease;
+    }
+
+    /** Like {@link #detach}, for a holder in another process, which renews the lease itself. */
+    public LeaseId handOver() {
+        return detach().id();
     }
 
     private void startRelease() {

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * The key layout of one lock. The holder's key is {@code NAME}. A waiter's key is {@code
  * NAME\0waiter/TICKET-LEASE}, with both numbers in hexadecimal, so key order is queue order.
  */
-record LockKeys(Bytes name) {
+public record LockKeys(Bytes name) {
     private static final int MAX_NAME_BYTES = 4000;
     private static final String WAITERS = "\0waiter/";
     private static final Pattern WAITER =
@@ -23,7 +23,7 @@ record LockKeys(Bytes name) {
     /** The content of a waiter's key. */
     record Waiter(long ticket, LeaseId lease) {}
 
-    LockKeys {
+    public LockKeys {
         if (name.isEmpty() || name.size() > MAX_NAME_BYTES) {
             throw new InvalidRequestException(
                     "the name of a lock or an election is %d bytes; it must be between 1 and %d"
@@ -32,7 +32,7 @@ record LockKeys(Bytes name) {
     }
 
     /** Returns the smallest range that contains the holder's key and all waiter keys. */
-    KeyRange range() {
+    public KeyRange range() {
         return new KeyRange(name, KeyRange.startingWith(withSuffix(WAITERS)).endExclusive());
     }
 

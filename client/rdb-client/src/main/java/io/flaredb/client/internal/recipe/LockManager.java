@@ -21,8 +21,8 @@ import org.jspecify.annotations.Nullable;
  * The state that all locks and elections of one client share. Except for closing, its methods are
  * confined to the {@link CoordinationLoop}.
  */
-final class LockManager {
-    static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+public final class LockManager {
+    public static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final int LOSS_THREADS = 32;
     private static final int COMPLETION_THREADS = 8;
 
@@ -53,7 +53,7 @@ final class LockManager {
     private final Set<Contender> contenders = new HashSet<>();
     private boolean closed;
 
-    LockManager(
+    public LockManager(
             AsyncCasClient cas,
             AsyncLeaseClient leases,
             AsyncLeaseClient revoker,
@@ -73,6 +73,16 @@ final class LockManager {
         this.completions =
                 new CallbackPool("flaredb-lock-result", COMPLETION_THREADS, Duration.ZERO, timer);
         this.executor = completions.relayTo(executor);
+    }
+
+    /** Runs a task on the coordination loop. May be called from any thread. */
+    public void execute(Runnable task) {
+        loop.execute(task);
+    }
+
+    /** Releases a lock that its requester has not received, by revoking its lease. */
+    public void discard(LockHold hold) {
+        leases.discard(hold.detach());
     }
 
     /** Registers a contender. Returns false if the client is closed. */
@@ -114,7 +124,7 @@ final class LockManager {
     }
 
     /** The first step of {@link #close}. The future completes after the revocations. */
-    CompletableFuture<Void> endContenders() {
+    public CompletableFuture<Void> endContenders() {
         CompletableFuture<Void> revoked = new CompletableFuture<>();
         loop.execute(() -> {
             closed = true;

@@ -43,7 +43,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The timeout can end the caller's wait while an operation is in flight. The request then leaves
  * the queue in the background, and releases the lock if it has acquired it.
  */
-final class LockRequest implements LockManager.Contender {
+public final class LockRequest implements LockManager.Contender {
     private static final ScanOptions LAST_KEY =
             ScanOptions.DEFAULT.withReverse(true).withKeysOnly(true).withLimit(1);
 
@@ -60,7 +60,7 @@ final class LockRequest implements LockManager.Contender {
     private static final long MAX_OVERLOAD_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     /** The timeout of a request that waits without a limit. */
-    static final long NO_TIMEOUT = Long.MAX_VALUE;
+    public static final long NO_TIMEOUT = Long.MAX_VALUE;
 
     /**
      * The operation that is in flight. Each one returns to {@code IDLE}, from which {@link
@@ -125,7 +125,7 @@ final class LockRequest implements LockManager.Contender {
     }
 
     /** What a request does after a failure has cost it its place in the queue. */
-    enum OnOutage {
+    public enum OnOutage {
         REJOIN,
         FAIL
     }
@@ -165,7 +165,7 @@ final class LockRequest implements LockManager.Contender {
     /** The failure that has kept the request from joining the queue, if any. */
     private @Nullable Throwable outage;
 
-    LockRequest(
+    public LockRequest(
             LockManager manager,
             LockKeys keys,
             Duration ttl,
@@ -188,7 +188,7 @@ final class LockRequest implements LockManager.Contender {
      * left the queue, and at the latest shortly after the timeout. A single attempt has the timeout
      * of any other call. May be called on any thread.
      */
-    CompletableFuture<Optional<LockHold>> start() {
+    public CompletableFuture<Optional<LockHold>> start() {
         long callNanos = callTimeout.toNanos();
         long limitNanos =
                 LongMath.saturatedAdd(
@@ -211,7 +211,7 @@ final class LockRequest implements LockManager.Contender {
     }
 
     /** Returns a future that completes when the request has stopped, also in the background. */
-    CompletableFuture<Void> finished() {
+    public CompletableFuture<Void> finished() {
         return finished;
     }
 
@@ -234,7 +234,7 @@ final class LockRequest implements LockManager.Contender {
     }
 
     /** Leaves the queue. The request may still acquire the lock. May be called on any thread. */
-    void cancel() {
+    public void cancel() {
         manager.loop.execute(() -> continueWith(Wait.CANCELLED));
     }
 

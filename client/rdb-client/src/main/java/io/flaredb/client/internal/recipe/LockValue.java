@@ -11,7 +11,7 @@ import java.util.UUID;
  * Creates the values of lock keys: {@code lock UUID PID@HOST}. They tell operators which process
  * holds a lock or waits for it.
  */
-final class LockValue {
+public final class LockValue {
     private static final String PROCESS = ProcessHandle.current().pid() + "@" + hostName();
 
     private LockValue() {}
@@ -22,7 +22,7 @@ final class LockValue {
     }
 
     /** The same for a lock that another process will hold. */
-    static Bytes next(String process) {
+    public static Bytes next(String process) {
         return Bytes.utf8("lock " + UUID.randomUUID() + " " + process);
     }
 

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.client.OutcomeUnknownException;

@@ -1,10 +1,11 @@
-package io.flaredb.client.internal.operation;
+package io.flaredb.server.cluster;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.operation.KeyPartitioner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -22,7 +23,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/** Makes the regions of leases list more key ranges. Only for nodes. */
+/** Makes the regions of leases list more key ranges. */
 public final class LeaseRangeRequests {
     private final KvSender kv;
     private final Deadline deadline;

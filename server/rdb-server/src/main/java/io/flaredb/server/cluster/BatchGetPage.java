@@ -1,12 +1,12 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.operation.BatchReader;
-import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import static com.google.protobuf.CodedOutputStream.computeBytesSize;
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
@@ -24,7 +24,6 @@ import io.flaredb.client.internal.operation.RangeDeleter;
 import io.flaredb.client.internal.operation.ScanPager;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
@@ -61,6 +60,7 @@ import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AccessDeniedException;

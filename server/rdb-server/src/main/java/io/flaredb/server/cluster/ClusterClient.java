@@ -1,17 +1,11 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import com.google.common.base.Joiner;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
-import io.flaredb.client.internal.operation.LeaseKeyDeletion;
-import io.flaredb.client.internal.operation.LeaseRangeRequests;
-import io.flaredb.client.internal.pd.PdChannel;
-import io.flaredb.client.internal.pd.StorePdConnection;
-import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.session.SessionExpiredException;
-import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.ClientThreads;
@@ -28,6 +22,7 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.Collection;
@@ -42,7 +37,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A store's client for its own cluster. It routes and retries requests, over gRPC or within the
- * process. The server uses no other part of the client's implementation.
+ * process.
  *
  * <p>Futures fail with the exceptions of the Java API. They may complete on any thread, so
  * dependent stages must not block. Thread-safe.
@@ -74,14 +69,6 @@ public interface ClusterClient extends AutoCloseable {
                         timer),
                 local,
                 timer);
-    }
-
-    /**
-     * Creates the connection for heartbeats, which shares no socket or thread with other requests.
-     */
-    static PdChannel connectToPd(
-            List<HostAndPort> endpoints, ChannelCredentials credentials, String userAgent) {
-        return StorePdConnection.open(endpoints, credentials, userAgent);
     }
 
     /** Returns the reason of a denial, without the store that has reported it. */

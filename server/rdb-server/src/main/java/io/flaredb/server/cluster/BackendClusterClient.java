@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import static java.util.stream.Collectors.partitioningBy;
 
@@ -10,11 +10,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.consistency.ConsistentReader;
 import io.flaredb.client.internal.consistency.ReadValidator;
 import io.flaredb.client.internal.consistency.SnapshotBatcher;
-import io.flaredb.client.internal.operation.LeaseKeyDeletion;
-import io.flaredb.client.internal.operation.LeaseRangeRequests;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.LeaseScreen;
-import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
@@ -24,7 +21,6 @@ import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.internal.spi.RegionRef;
-import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.metrics.ClientMetrics;
@@ -38,6 +34,7 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import io.grpc.Context;
 import java.util.Collection;
 import java.util.List;

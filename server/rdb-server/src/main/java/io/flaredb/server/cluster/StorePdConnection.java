@@ -1,7 +1,8 @@
-package io.flaredb.client.internal.pd;
+package io.flaredb.server.cluster;
 
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.pd.PdConnection;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
@@ -11,13 +12,22 @@ import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
 import java.util.List;
 
-/** The connection of a store, which owns its threads and outlasts invalid certificates. */
-public final class StorePdConnection extends PdConnection implements PdChannel {
+/**
+ * A store's connection for heartbeats, which shares no socket or thread with other requests, and
+ * outlasts invalid certificates. Only a {@link RequestRejectedException} is permanent; its cause
+ * has the gRPC status, if there is one. Thread-safe.
+ */
+public final class StorePdConnection extends PdConnection implements AutoCloseable {
+    private final ChannelPool channels;
+    private final Timer timer;
+
     private StorePdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
         super(endpoints, channels, timer);
+        this.channels = channels;
+        this.timer = timer;
     }
 
-    public static PdChannel open(
+    public static StorePdConnection open(
             List<HostAndPort> endpoints, ChannelCredentials credentials, String userAgent) {
         ClientIdentity identity = new ClientIdentity(credentials, null, userAgent);
         Timer timer = new Timer("pd-client-timer");
@@ -26,7 +36,7 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
     }
 
     @Override
-    RuntimeException classify(String address, CallFailedException failed) {
+    protected RuntimeException classify(String address, CallFailedException failed) {
         RuntimeException failure = super.classify(address, failed);
         String message = String.valueOf(failure.getMessage());
         if (failure instanceof InvalidRequestException) {
@@ -38,12 +48,12 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
     }
 
     @Override
-    boolean searchesAtRefresh(long number) {
+    protected boolean searchesAtRefresh(long number) {
         return true;
     }
 
     @Override
-    String describeBinding(String clusterId) {
+    protected String describeBinding(String clusterId) {
         return "this store belongs to cluster "
                 + clusterId
                 + "; check the endpoints and the data directory; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'";
@@ -56,7 +66,7 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
     }
 
     @Override
-    long refreshBackoffNanos(long durationNanos) {
+    protected long refreshBackoffNanos(long durationNanos) {
         return 0;
     }
 }

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.server.cluster;
 
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -10,12 +10,12 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
-import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;

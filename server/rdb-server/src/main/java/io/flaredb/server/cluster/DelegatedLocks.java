@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.recipe;
+package io.flaredb.server.cluster;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
@@ -20,6 +20,11 @@ import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
+import io.flaredb.client.internal.recipe.LockHold;
+import io.flaredb.client.internal.recipe.LockKeys;
+import io.flaredb.client.internal.recipe.LockManager;
+import io.flaredb.client.internal.recipe.LockRequest;
+import io.flaredb.client.internal.recipe.LockValue;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ContextSender;
@@ -192,7 +197,7 @@ public final class DelegatedLocks {
                                 }
                                 permissionCheck.accept(keys.name());
                             } catch (RuntimeException e) {
-                                held.map(LockHold::detach).ifPresent(manager.leases::discard);
+                                held.ifPresent(manager::discard);
                                 throw e;
                             }
                             var response = AcquireLockResponse.newBuilder();
@@ -201,10 +206,10 @@ public final class DelegatedLocks {
                                             .getLockBuilder()
                                             .setName(call.getName())
                                             .setToken(hold.token())
-                                            .setLeaseId(toProto(hold.detach().id().bytes())));
+                                            .setLeaseId(toProto(hold.handOver().bytes())));
                             return response.build();
                         },
-                        manager.loop::execute);
+                        manager::execute);
         return new Acquisition(responded, request.finished());
     }
 

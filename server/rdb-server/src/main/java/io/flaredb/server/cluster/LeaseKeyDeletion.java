@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.operation;
+package io.flaredb.server.cluster;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 
@@ -6,6 +6,7 @@ import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.operation.KeyPartitioner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -31,7 +32,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Deletes the keys of some ended leases, by requests to their regions. The leases share one series
- * of requests to each region, and each request gets the full timeout. Only for nodes.
+ * of requests to each region, and each request gets the full timeout.
  */
 public final class LeaseKeyDeletion {
     private static final int CONCURRENT_REGIONS = 16;
