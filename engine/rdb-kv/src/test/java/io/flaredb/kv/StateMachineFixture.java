@@ -61,7 +61,7 @@ public abstract class StateMachineFixture {
     }
 
     public static RegionChecksum checksum(StorageEngine on) {
-        return on.replicas()
+        return on.exporter()
                 .checksum(
                         REGION,
                         KeyRange.ALL,

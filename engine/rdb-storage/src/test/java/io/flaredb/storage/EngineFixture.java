@@ -134,12 +134,7 @@ public abstract class EngineFixture {
     /** Replaces the region of another engine with a snapshot of this one. */
     public void installInto(StorageEngine target) {
         SnapshotFiles files =
-                engine.replicas()
-                        .export(
-                                REGION,
-                                KeyRange.ALL,
-                                engine.replicas().staging("out"),
-                                () -> false);
-        target.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
+                engine.exporter().export(REGION, KeyRange.ALL, engine.staging("out"), () -> false);
+        target.installer().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
     }
 }

@@ -101,7 +101,7 @@ public final class EtcdServer implements AutoCloseable {
         ServerEnvironment environment = store.options().environment();
         var snapshots =
                 new EtcdSnapshotSender(
-                        keySpace, node.engine().replicas(), environment.accessControl().audit());
+                        keySpace, node.engine(), environment.accessControl().audit());
         var passwords = new Passwords(keySpace.scheduler().virtualThreads("etcd-login"));
         auth = new EtcdAuthService(keySpace, binder, passwords);
         var mover = new EtcdLeaderMover(node, keySpace, environment.accessControl().audit());
@@ -125,10 +125,7 @@ public final class EtcdServer implements AutoCloseable {
         EtcdAuthenticator authenticator = new EtcdAuthenticator(keySpace);
         metrics =
                 new EtcdMetrics(
-                        keySpace,
-                        node.engine().replicas(),
-                        terminator::hasLostQuorum,
-                        watches::watcherCount);
+                        keySpace, node.engine(), terminator::hasLostQuorum, watches::watcherCount);
         RpcMetrics calls = new RpcMetrics(environment.meterRegistry(), metrics.newCallObserver());
         server =
                 new SecondaryPort(

@@ -126,7 +126,7 @@ final class StoreJoiner {
                 .setClusterId(stored.clusterId())
                 .setStoreId(stored.storeId())
                 .setAddress(address)
-                .setLogPosition(engine.replicas().durableLogPosition())
+                .setLogPosition(engine.raftLogs().durablePosition())
                 .setAllowDataLoss(options.allowDataLoss())
                 .putAllLabels(options.labels())
                 .setPdCandidate(options.pdCandidate())

@@ -160,7 +160,7 @@ public final class StoreNode implements AutoCloseable {
         this.historyRetention =
                 new HistoryRetention(
                         scheduler,
-                        engine.replicas().diskSpace(),
+                        engine.diskSpace(),
                         options.watchLimits().historyBytes(),
                         options.watchLimits().historyAge(),
                         options.environment().clock().wallClock(),
@@ -397,7 +397,7 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the regions of which this store will host a replica once it has started. */
     public List<Region> storedRegions() {
         return engine.regions().entrySet().stream()
-                .filter(stored -> !engine.replicas().isBeingDestroyed(stored.getKey()))
+                .filter(stored -> !engine.installStates().isBeingDestroyed(stored.getKey()))
                 .map(stored ->
                         RegionDescriptors.withBounds(
                                 RegionDescriptors.parse(stored.getKey(), stored.getValue()),

@@ -30,7 +30,7 @@ public record StoreTransport(RaftHost raft, StoreAdminClient admin) {
             StorageEngine engine, PdClient pd, StoreOptions options, Consumer<Throwable> onFatal) {
         ServerEnvironment environment = options.environment();
         ToLongFunction<Region> sizeBytes =
-                region -> engine.replicas().approximateSizeBytes(RegionDescriptors.rangeOf(region));
+                region -> engine.approximateSizeBytes(RegionDescriptors.rangeOf(region));
         return (self, addresses) -> {
             JRaftHost host =
                     JRaftHost.open(

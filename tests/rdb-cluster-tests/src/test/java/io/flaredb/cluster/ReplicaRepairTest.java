@@ -238,7 +238,7 @@ final class ReplicaRepairTest {
     }
 
     private RaftLog logOf(long id) {
-        return store(id).node().engine().replicas().log(new RegionId(REGION));
+        return store(id).node().engine().raftLogs().log(new RegionId(REGION));
     }
 
     /** Reads the events, because health shows a finding only until it is resolved. */

@@ -261,7 +261,7 @@ class RecoverPdCommandTest {
         }
         store = listen(store.address(), InProcessDaemon.DEADLINE);
         store.join();
-        long before = store.node().engine().replicas().durableLogPosition();
+        long before = store.node().engine().raftLogs().durablePosition();
         open(FlareDb.connect(oldPd.address().toString(), InProcessDaemon.CLIENT_OPTIONS))
                 .cas()
                 .put(KEY, KEY);

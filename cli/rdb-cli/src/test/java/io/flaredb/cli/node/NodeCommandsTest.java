@@ -317,7 +317,7 @@ class NodeCommandsTest {
                         new NodeDirectory(directory.resolve(name)).pd(),
                         PdNode.STORAGE,
                         ProcessRole.PLACEMENT_DRIVER)) {
-            return engine.replicas().durableLogPosition();
+            return engine.raftLogs().durablePosition();
         }
     }
 

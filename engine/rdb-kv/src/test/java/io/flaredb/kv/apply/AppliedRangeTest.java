@@ -100,10 +100,10 @@ final class AppliedRangeTest extends StateMachineFixture {
     void exportAndRemovalUseTheAppliedRange(@TempDir Path out) {
         run(engine, put(MOVED, KEPT), SHRINK);
 
-        var files = engine.replicas().export(REGION, KeyRange.ALL, out, () -> false);
+        var files = engine.exporter().export(REGION, KeyRange.ALL, out, () -> false);
         assertThat(files.applyState().bounds()).isEqualTo(LEFT);
         assertThat(files.of(ColumnFamily.RAW)).isEmpty();
-        engine.replicas().destroy(REGION, KeyRange.ALL);
+        engine.destroyer().destroy(REGION, KeyRange.ALL);
         assertThat(engine.get(MOVED)).isEqualTo(KEPT);
     }
 
@@ -131,7 +131,7 @@ final class AppliedRangeTest extends StateMachineFixture {
                         engine.applyState(REGION),
                         Map.of(ColumnFamily.RAW, List.of(dir.resolve("missing.table"))));
         assertThatThrownBy(() ->
-                        engine.replicas()
+                        engine.installer()
                                 .install(REGION, KeyRange.ALL, lost, 0, new byte[1], () -> {}))
                 .isInstanceOf(StorageException.class);
 

@@ -345,13 +345,9 @@ final class ExpiryModelTest extends StateMachineFixture {
 
         void installSnapshot() {
             SnapshotFiles files =
-                    engine.replicas()
-                            .export(
-                                    REGION,
-                                    KeyRange.ALL,
-                                    engine.replicas().staging("out"),
-                                    () -> false);
-            store.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
+                    engine.exporter()
+                            .export(REGION, KeyRange.ALL, engine.staging("out"), () -> false);
+            store.installer().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
         }
 
         @Override

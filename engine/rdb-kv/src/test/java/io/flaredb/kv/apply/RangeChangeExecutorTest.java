@@ -433,7 +433,7 @@ class RangeChangeExecutorTest extends StateMachineFixture {
         log(left, SPLIT);
         log(right, increment(1, 1, X));
         merge();
-        engine.replicas().destroy(CHILD, KeyRange.ALL);
+        engine.destroyer().destroy(CHILD, KeyRange.ALL);
         assertThat(engine.getVersioned(X)).isNotNull();
     }
 
@@ -442,19 +442,19 @@ class RangeChangeExecutorTest extends StateMachineFixture {
         log(left, SPLIT);
         engine.putRegion(CHILD, new byte[0]);
         ApplyState merged = ApplyState.NONE.withBounds(new RegionBounds(3, KeyRange.ALL));
-        assertThatThrownBy(() -> engine.replicas().checkInstallable(REGION, left.bounds(), merged))
+        assertThatThrownBy(() -> engine.installer().checkInstallable(REGION, left.bounds(), merged))
                 .hasMessageContaining("does not own");
         step(right, Step.FREEZE);
-        engine.replicas().checkInstallable(REGION, left.bounds(), merged);
+        engine.installer().checkInstallable(REGION, left.bounds(), merged);
         assertThatThrownBy(() ->
-                        engine.replicas()
+                        engine.installer()
                                 .checkInstallable(
                                         REGION,
                                         left.bounds(),
                                         merged.withBounds(new RegionBounds(1, KeyRange.ALL))))
                 .hasMessageContaining("not newer");
         assertThatThrownBy(() ->
-                        engine.replicas()
+                        engine.installer()
                                 .checkInstallable(CHILD, right.bounds(), engine.applyState(CHILD)))
                 .hasMessageContaining("not newer");
     }

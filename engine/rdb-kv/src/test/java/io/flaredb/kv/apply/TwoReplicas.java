@@ -121,11 +121,11 @@ final class TwoReplicas implements AutoCloseable {
             return;
         }
         long index = source.applied();
-        Path out = source.engine.replicas().staging("out");
+        Path out = source.engine.staging("out");
         SnapshotFiles files =
-                source.engine.replicas().export(REGION, KeyRange.ALL, out, () -> false);
+                source.engine.exporter().export(REGION, KeyRange.ALL, out, () -> false);
         target.engine
-                .replicas()
+                .installer()
                 .install(REGION, KeyRange.ALL, files, index, SNAPSHOT_METADATA, () -> {});
         assertThat(target.applied()).isEqualTo(index);
         assertThat(target.engine.applyState(REGION)).isEqualTo(source.engine.applyState(REGION));

@@ -296,9 +296,9 @@ class IdempotentWritesTest extends StateMachineFixture {
                 batch.beginEntry(1).apply(id(1, 1), 5, deleting("old", 0));
                 batch.commit();
             }
-            Path directory = engine.replicas().staging("out");
-            SnapshotFiles files = engine.replicas().export(REGION, ALL, directory, () -> false);
-            other.replicas().install(REGION, ALL, files, 0, new byte[] {1}, () -> {});
+            Path directory = engine.staging("out");
+            SnapshotFiles files = engine.exporter().export(REGION, ALL, directory, () -> false);
+            other.installer().install(REGION, ALL, files, 0, new byte[] {1}, () -> {});
             assertThat(checksum(other)).isEqualTo(checksum(engine));
             try (ApplyBatch batch = machine(other).newBatch()) {
                 assertThat(batch.beginEntry(9).apply(id(2, 2), nowMillis, swapping("k", 1, "b")))

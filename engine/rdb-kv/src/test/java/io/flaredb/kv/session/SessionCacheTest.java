@@ -150,7 +150,7 @@ class SessionCacheTest extends StateMachineFixture {
         addClients(parent, 1, 1);
         parent.copyTo(CHILD);
 
-        engine.replicas().discard(CHILD);
+        engine.destroyer().discard(CHILD);
 
         assertThat(store(CHILD).idleSinceMillis()).isEqualTo(Long.MAX_VALUE);
     }

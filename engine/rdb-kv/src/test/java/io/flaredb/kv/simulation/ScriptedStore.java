@@ -8,7 +8,6 @@ import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionBounds;
@@ -91,7 +90,7 @@ final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable 
     }
 
     long checksum(RegionId region) {
-        return engine.replicas()
+        return engine.exporter()
                 .checksum(
                         region,
                         range(region),
@@ -105,16 +104,18 @@ final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable 
     void installSnapshot(RegionId region, ScriptedStore leader) {
         // A frozen region never compacts its log. A later index would change the merge's result.
         long index = leader.engine.appliedIndex(region);
-        ReplicaStorage sender = leader.engine.replicas();
         KeyRange range = leader.range(region);
-        SnapshotFiles files = sender.export(region, range, sender.staging("out"), () -> false);
+        SnapshotFiles files =
+                leader.engine
+                        .exporter()
+                        .export(region, range, leader.engine.staging("out"), () -> false);
         if (regions().contains(region)) {
-            engine.replicas()
+            engine.installer()
                     .checkInstallable(region, machine(region).bounds(), files.applyState());
         } else {
             engine.putRegion(region, METADATA);
         }
-        engine.replicas().install(region, range, files, index, METADATA, () -> {});
+        engine.installer().install(region, range, files, index, METADATA, () -> {});
     }
 
     /** Destroys the sources of committed merges, unless the local target has yet to read them. */
@@ -123,7 +124,7 @@ final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable 
             if (!live.contains(source)
                     && regions().stream()
                             .noneMatch(target -> mergeSource(target).id().equals(source))) {
-                engine.replicas().destroy(source, range(source));
+                engine.destroyer().destroy(source, range(source));
             }
         }
     }

@@ -122,14 +122,10 @@ public final class JRaftHost implements RaftHost {
                         JRaftExecutors.of(options.role())::execute);
         this.snapshotSender =
                 new SnapshotSender(
-                        options,
-                        engine.replicas(),
-                        this::find,
-                        onFatal,
-                        SnapshotSender.STALL_TIMEOUT);
+                        options, engine, this::find, onFatal, SnapshotSender.STALL_TIMEOUT);
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout(), voteClock);
         this.service = new RaftService(snapshotSender, voteGuard);
-        service.reportLowDiskSpace(engine.replicas().diskSpace()::isLow);
+        service.reportLowDiskSpace(engine.diskSpace()::isLow);
         this.evictor = new LeaderEvictor(addresses);
         startSampling(addresses);
     }
@@ -217,8 +213,7 @@ public final class JRaftHost implements RaftHost {
         JRaftExecutors.of(options.role()).registerGroup(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
         var replica =
-                new ReplicaContext(
-                        region, self, options, engine.replicas(), machine, connections, onFatal);
+                new ReplicaContext(region, self, options, engine, machine, connections, onFatal);
         SnapshotFetcher fetcher = new SnapshotFetcher(replica);
         JRaftGroup<R> group =
                 new JRaftGroup<>(
@@ -242,7 +237,7 @@ public final class JRaftHost implements RaftHost {
         snapshots.setSnapshotTask(() ->
                 group.snapshot().whenComplete((done, failure) -> snapshots.onSnapshotFinished()));
         compactionScheduler.add(region, group::isOnlyVoter, snapshots);
-        if (engine.replicas().isInstalling(region)) {
+        if (engine.installStates().isInstalling(region)) {
             group.startAfter(
                     new SnapshotInstallRecovery(
                             replica,
@@ -291,7 +286,7 @@ public final class JRaftHost implements RaftHost {
                 new StoredReplica(
                         region,
                         group.self(),
-                        engine.replicas().log(region),
+                        engine.raftLogs().log(region),
                         engine,
                         group.machine(),
                         !initial.voters().isEmpty());
@@ -336,7 +331,7 @@ public final class JRaftHost implements RaftHost {
         String groupId = PeerIdCodec.groupId(options.clusterId(), group.region());
         nodeOptions.setLeaderLag(() -> service.leaderLagMillis(groupId));
         nodeOptions.setBlockedStores(group::blocks);
-        DiskSpaceMonitor space = engine.replicas().diskSpace();
+        DiskSpaceMonitor space = engine.diskSpace();
         nodeOptions.setAppendAdmission(
                 new AppendAdmission(
                         space::hasSpaceForReplication,

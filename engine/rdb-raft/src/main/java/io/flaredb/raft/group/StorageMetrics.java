@@ -2,7 +2,6 @@ package io.flaredb.raft.group;
 
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.RocksStatistic;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Timer;
 import java.util.concurrent.TimeUnit;
@@ -13,7 +12,6 @@ final class StorageMetrics {
     private StorageMetrics() {}
 
     static void register(MetricGroup metrics, StorageEngine engine) {
-        ReplicaStorage replicas = engine.replicas();
         metrics.gauge(
                 "flaredb.disk.capacity.bytes",
                 "Capacity of the data directory's disk",
@@ -25,18 +23,18 @@ final class StorageMetrics {
         metrics.flag(
                 "flaredb.disk.writable",
                 "0 while writes are rejected because the disk is full or has failed",
-                () -> replicas.notWritableReason() == null);
+                () -> engine.spaceGuard().notWritableReason() == null);
 
         Timer fsyncs = metrics.timer("flaredb.raft.log.fsync.duration", "Fsyncs of the Raft log");
-        replicas.observeLogFsyncs(nanos -> fsyncs.record(nanos, TimeUnit.NANOSECONDS));
+        engine.raftLogs().observeFsyncs(nanos -> fsyncs.record(nanos, TimeUnit.NANOSECONDS));
         metrics.gauge(
                 "flaredb.raft.log.busy.seconds",
                 "How long the current write or fsync of the Raft log has been running",
-                () -> replicas.logBusyNanos() / 1e9);
+                () -> engine.raftLogs().busyNanos() / 1e9);
         metrics.gauge(
                 "flaredb.raft.log.size.bytes",
                 "Approximate disk space of the Raft logs",
-                () -> (double) replicas.logSizeBytes());
+                () -> (double) engine.raftLogs().sizeBytes());
 
         for (RocksStatistic statistic : RocksStatistic.values()) {
             metrics.gauge(

@@ -55,7 +55,7 @@ public final class RaftLogEditor {
     public RaftLogEditor(StorageEngine engine, RegionId region) {
         this.engine = engine;
         this.region = region;
-        this.log = engine.replicas().log(region);
+        this.log = engine.raftLogs().log(region);
     }
 
     /** Describes the log. The replica may be running, in which case the result may be outdated. */

@@ -44,7 +44,8 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
      * restart.
      */
     void install(ReplicaContext replica) {
-        replica.storage()
+        replica.engine()
+                .installer()
                 .install(
                         replica.region(),
                         replica.machine().range(),

@@ -5,7 +5,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.transport.ConnectionPool;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.util.function.Consumer;
 
@@ -18,11 +18,11 @@ public record ReplicaContext(
         RegionId region,
         RaftPeer self,
         RaftOptions options,
-        ReplicaStorage storage,
+        StorageEngine engine,
         StateMachine<?> machine,
         ConnectionPool connections,
         Consumer<Throwable> onFatal) {
     public RaftLog log() {
-        return storage.log(region);
+        return engine.raftLogs().log(region);
     }
 }

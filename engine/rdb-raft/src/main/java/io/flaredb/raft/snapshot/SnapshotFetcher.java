@@ -95,9 +95,9 @@ public final class SnapshotFetcher implements AutoCloseable {
      */
     private void checkSpace(long bytes) {
         long replacedBytes =
-                bytes == 0 ? 0 : replica.storage().approximateSizeBytes(replica.machine().range());
+                bytes == 0 ? 0 : replica.engine().approximateSizeBytes(replica.machine().range());
         try {
-            replica.storage().checkSpaceForSnapshot(bytes, replacedBytes);
+            replica.engine().spaceGuard().checkSpaceForSnapshot(bytes, replacedBytes);
         } catch (NotWritableException e) {
             synchronized (this) {
                 if (bytes > 0) {
@@ -114,7 +114,9 @@ public final class SnapshotFetcher implements AutoCloseable {
 
     private synchronized void rejectIfKnownTooLarge() {
         if (tooLargeBytes > 0 && System.nanoTime() - tooLargeNanos < SIZE_CACHE_NANOS) {
-            replica.storage().checkSpaceForSnapshot(tooLargeBytes, tooLargeReplacedBytes);
+            replica.engine()
+                    .spaceGuard()
+                    .checkSpaceForSnapshot(tooLargeBytes, tooLargeReplacedBytes);
         }
         tooLargeBytes = 0;
     }
@@ -123,9 +125,9 @@ public final class SnapshotFetcher implements AutoCloseable {
         return new SnapshotReceiver(
                 from,
                 expectedMeta,
-                () -> replica.storage().staging("in-" + replica.self()),
+                () -> replica.engine().staging("in-" + replica.self()),
                 this::checkSpace,
-                replica.storage().diskSpace()::hasSpaceForHistory,
+                replica.engine().diskSpace()::hasSpaceForHistory,
                 replica.machine()::checkSnapshot);
     }
 

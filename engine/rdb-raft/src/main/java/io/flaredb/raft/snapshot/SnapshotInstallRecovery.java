@@ -127,7 +127,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     }
 
     private boolean hasOlderRange(ReceivedSnapshot fetched) {
-        return replica.storage()
+        return replica.engine()
                 .applyState(replica.region())
                 .bounds()
                 .isNewerThan(fetched.applyState().bounds());

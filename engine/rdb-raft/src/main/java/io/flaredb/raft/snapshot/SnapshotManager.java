@@ -77,7 +77,7 @@ public final class SnapshotManager implements SnapshotStorage {
         this.log = replica.log();
         this.thresholdBytes =
                 Math.clamp(
-                        replica.storage().diskSpace().diskBytes() / THRESHOLDS_PER_DISK,
+                        replica.engine().diskSpace().diskBytes() / THRESHOLDS_PER_DISK,
                         MIN_EARLY_COMPACTION_BYTES,
                         COMPACTION_THRESHOLD_BYTES);
         this.fetcher = fetcher;
@@ -131,7 +131,7 @@ public final class SnapshotManager implements SnapshotStorage {
         if (!snapshotRequested
                 && (compactionHolds.get() == 0
                         || exceedsThreshold(MAX_HELD_LOG_FACTOR)
-                        || !replica.storage().hasAmpleSpace())) {
+                        || !replica.engine().spaceGuard().hasAmpleSpace())) {
             snapshotRequested = true;
             entriesSinceSnapshot = 0;
             bytesSinceSnapshot = 0;
@@ -165,7 +165,7 @@ public final class SnapshotManager implements SnapshotStorage {
 
     private Status flush(long index) {
         try {
-            replica.storage().flush(replica.region(), index);
+            replica.engine().replicas().flush(replica.region(), index);
             return Status.OK();
         } catch (RuntimeException e) {
             LOG.error(

@@ -17,7 +17,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.Status;
@@ -66,7 +66,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     public static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
 
     private final RaftOptions options;
-    private final ReplicaStorage replicas;
+    private final StorageEngine engine;
     private final ReplicaLookup groups;
     private final Consumer<Throwable> onFatal;
     private final Duration stallTimeout;
@@ -89,12 +89,12 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
      */
     public SnapshotSender(
             RaftOptions options,
-            ReplicaStorage replicas,
+            StorageEngine engine,
             ReplicaLookup groups,
             Consumer<Throwable> onFatal,
             Duration stallTimeout) {
         this.options = options;
-        this.replicas = replicas;
+        this.engine = engine;
         this.groups = groups;
         this.onFatal = onFatal;
         this.stallTimeout = stallTimeout;
@@ -172,11 +172,15 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             transfer.fail(MAY_BE_DAMAGED);
             return;
         }
-        Path directory = replicas.staging("out-" + exports.incrementAndGet());
+        Path directory = engine.staging("out-" + exports.incrementAndGet());
         try {
             SnapshotFiles snapshotFiles =
-                    replicas.export(
-                            region, group.machine().range(), directory, transfer::isAborted);
+                    engine.exporter()
+                            .export(
+                                    region,
+                                    group.machine().range(),
+                                    directory,
+                                    transfer::isAborted);
             // If the replica was removed during the export, the files may be incomplete.
             if (groups.find(region, self) != group) {
                 transfer.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
@@ -238,7 +242,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
      * necessary. Returns null if the replica has not reached that index.
      */
     private byte @Nullable [] findOrTakeSnapshot(ExportableReplica group, long minIndex) {
-        byte[] encodedMeta = replicas.log(group.region()).snapshot();
+        byte[] encodedMeta = engine.raftLogs().log(group.region()).snapshot();
         if (encodedMeta != null && indexOf(encodedMeta) >= minIndex) {
             return encodedMeta;
         }
@@ -250,7 +254,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                     group.region(),
                     e.toString());
         }
-        encodedMeta = replicas.log(group.region()).snapshot();
+        encodedMeta = engine.raftLogs().log(group.region()).snapshot();
         return encodedMeta != null && indexOf(encodedMeta) >= minIndex ? encodedMeta : null;
     }
 

@@ -70,7 +70,7 @@ class InvalidRaftMessageTest {
         cluster.put("a", value);
         cluster.awaitValue(leader.storeId() % 3 + 1, "a", value);
         assertThat(follower.fatal).isEmpty();
-        assertThat(follower.engine.replicas().log(TestCluster.REGION).hardState().term())
+        assertThat(follower.engine.raftLogs().log(TestCluster.REGION).hardState().term())
                 .isEqualTo(term);
     }
 

@@ -203,7 +203,7 @@ class JRaftCompatibilityTest {
                             List.of(
                                     PutStateMachine.put("key", "committed"),
                                     PutStateMachine.put("key", "uncommitted")));
-            store.engine.replicas().log(TestCluster.REGION).save(new CommitPosition(1, 5, 0));
+            store.engine.raftLogs().log(TestCluster.REGION).save(new CommitPosition(1, 5, 0));
 
             store.start(TestCluster.REGION, 1, RaftConfiguration.UNKNOWN);
 

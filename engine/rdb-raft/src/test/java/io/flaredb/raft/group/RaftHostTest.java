@@ -18,7 +18,7 @@ class RaftHostTest {
     @Test
     void catchUpMarginRequiresLatestConfigurationEntry() {
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
-            RaftLog log = engine.replicas().log(new RegionId(1));
+            RaftLog log = engine.raftLogs().log(new RegionId(1));
             assertThat(JRaftHost.catchUpMargin(log)).isZero();
             append(log, false, 9);
             assertThat(JRaftHost.catchUpMargin(log)).isEqualTo(9);

@@ -263,7 +263,7 @@ class RemovedPeerTest {
     }
 
     private long termOf(long store) {
-        return cluster.store(store).engine.replicas().log(REGION).hardState().term();
+        return cluster.store(store).engine.raftLogs().log(REGION).hardState().term();
     }
 
     private static String id(long store) {

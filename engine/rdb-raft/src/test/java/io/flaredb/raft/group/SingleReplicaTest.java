@@ -44,7 +44,7 @@ class SingleReplicaTest {
     }
 
     private RaftLog log() {
-        return cluster.store(1).engine.replicas().log(TestCluster.REGION);
+        return cluster.store(1).engine.raftLogs().log(TestCluster.REGION);
     }
 
     @Test

@@ -64,7 +64,7 @@ class StoredReplicaTest {
         return new StoredReplica(
                 TestCluster.REGION,
                 TestCluster.peer(1),
-                engine.replicas().log(TestCluster.REGION),
+                engine.raftLogs().log(TestCluster.REGION),
                 engine,
                 new PutStateMachine(TestCluster.REGION, engine),
                 true);

@@ -151,11 +151,11 @@ class ThreeReplicasTest {
         HardState later = new HardState(leader.term() + 1, "");
 
         // JRaft does not notice these terms, so the leader stays in office.
-        cluster.store(followers.get(0)).engine.replicas().log(TestCluster.REGION).save(later);
+        cluster.store(followers.get(0)).engine.raftLogs().log(TestCluster.REGION).save(later);
         assertThat(leader.readIndex(RaftGroup.Consistency.READ_INDEX))
                 .succeedsWithin(TestCluster.DEADLINE);
 
-        cluster.store(followers.get(1)).engine.replicas().log(TestCluster.REGION).save(later);
+        cluster.store(followers.get(1)).engine.raftLogs().log(TestCluster.REGION).save(later);
         assertThat(leader.readIndex(RaftGroup.Consistency.READ_INDEX))
                 .failsWithin(TestCluster.DEADLINE)
                 .withThrowableThat()
@@ -211,7 +211,7 @@ class ThreeReplicasTest {
         JRaftGroup<Long> leader = cluster.leader();
         int votes = 0;
         for (TestStore store : cluster.stores.values()) {
-            HardState saved = store.engine.replicas().log(TestCluster.REGION).hardState();
+            HardState saved = store.engine.raftLogs().log(TestCluster.REGION).hardState();
             if (saved.term() == leader.state().term()
                     && saved.vote().equals(leader.self() + ":0")) {
                 votes++;
@@ -345,7 +345,7 @@ class ThreeReplicasTest {
     void slowFollowerBoundsItsApplyBacklog() {
         startThree();
         long slow = followerId();
-        RaftLog log = cluster.store(slow).engine.replicas().log(TestCluster.REGION);
+        RaftLog log = cluster.store(slow).engine.raftLogs().log(TestCluster.REGION);
         long maxBacklogBytes = HeapBudget.UNAPPLIED_ENTRIES.bytes();
         String value = "x".repeat(64 << 10);
         int entries = (int) (maxBacklogBytes / value.length()) + 1_000;

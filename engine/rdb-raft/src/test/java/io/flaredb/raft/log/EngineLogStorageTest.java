@@ -49,7 +49,7 @@ class EngineLogStorageTest {
 
     private EngineLogStorage openStorage() {
         EngineLogStorage storage =
-                new EngineLogStorage(engine.replicas().log(new RegionId(1)), fatal::add);
+                new EngineLogStorage(engine.raftLogs().log(new RegionId(1)), fatal::add);
         LogStorageOptions options = new LogStorageOptions();
         options.setConfigurationManager(new ConfigurationManager());
         assertThat(storage.init(options)).isTrue();

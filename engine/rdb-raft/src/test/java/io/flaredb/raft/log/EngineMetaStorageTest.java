@@ -47,7 +47,7 @@ class EngineMetaStorageTest {
     }
 
     private RaftLog log() {
-        return engine.replicas().log(REGION);
+        return engine.raftLogs().log(REGION);
     }
 
     @Test

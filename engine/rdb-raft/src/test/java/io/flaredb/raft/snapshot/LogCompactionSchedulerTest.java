@@ -85,7 +85,7 @@ class LogCompactionSchedulerTest {
                                         RaftTiming.of(Duration.ofSeconds(1)),
                                         100_000,
                                         HostRole.STORE),
-                                cluster.store(1).engine.replicas(),
+                                cluster.store(1).engine,
                                 null,
                                 null,
                                 _ -> {}),
@@ -113,6 +113,6 @@ class LogCompactionSchedulerTest {
     }
 
     private boolean isCompacted(RegionId region) {
-        return cluster.store(1).engine.replicas().log(region).snapshot() != null;
+        return cluster.store(1).engine.raftLogs().log(region).snapshot() != null;
     }
 }

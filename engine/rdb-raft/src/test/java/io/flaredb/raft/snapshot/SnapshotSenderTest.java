@@ -154,7 +154,7 @@ class SnapshotSenderTest {
                 SnapshotSender snapshotSender =
                         new SnapshotSender(
                                 OPTIONS,
-                                engine.replicas(),
+                                engine,
                                 groups,
                                 fatal::add,
                                 SnapshotSender.STALL_TIMEOUT)) {
@@ -168,7 +168,7 @@ class SnapshotSenderTest {
         SnapshotMeta meta =
                 SnapshotMeta.newBuilder().setLastIncludedIndex(5).setLastIncludedTerm(1).build();
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
-            engine.replicas().log(TestCluster.REGION).saveSnapshot(meta.toByteArray());
+            engine.raftLogs().log(TestCluster.REGION).saveSnapshot(meta.toByteArray());
         }
     }
 
@@ -181,7 +181,7 @@ class SnapshotSenderTest {
                 SnapshotSender snapshotSender =
                         new SnapshotSender(
                                 OPTIONS,
-                                engine.replicas(),
+                                engine,
                                 (region, self) -> source,
                                 fatal::add,
                                 SnapshotSender.STALL_TIMEOUT)) {
@@ -274,7 +274,7 @@ class SnapshotSenderTest {
                 SnapshotSender snapshotSender =
                         new SnapshotSender(
                                 OPTIONS,
-                                engine.replicas(),
+                                engine,
                                 (region, self) -> source,
                                 fatal::add,
                                 Duration.ofMillis(100))) {

@@ -91,7 +91,7 @@ class SnapshotTransferTest {
         await().atMost(TestCluster.DEADLINE).until(() -> Files.exists(incoming));
         cluster.stop(leaderId());
         assertThat(cluster.contents(behind)).isEqualTo(before);
-        assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isFalse();
+        assertThat(store.engine.installStates().isInstalling(TestCluster.REGION)).isFalse();
         assertThat(store.fatal).isEmpty();
         cluster.stop(behind);
         cluster.open(behind);
@@ -109,7 +109,7 @@ class SnapshotTransferTest {
                         Map.of(ColumnFamily.RAW, List.of(dir.resolve("absent"))));
         assertThatThrownBy(() ->
                         broken.engine
-                                .replicas()
+                                .installer()
                                 .install(
                                         TestCluster.REGION,
                                         new PutStateMachine(TestCluster.REGION, broken.engine)
@@ -121,7 +121,7 @@ class SnapshotTransferTest {
                 .isInstanceOf(StorageException.class);
         cluster.stop(behind);
         TestStore store = cluster.open(behind);
-        assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();
+        assertThat(store.engine.installStates().isInstalling(TestCluster.REGION)).isTrue();
         PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
         machine.lastKnownPeers = TestCluster.members(1, 2, 3).voters();
         JRaftGroup<Long> group =
@@ -130,7 +130,7 @@ class SnapshotTransferTest {
                 .hasCauseInstanceOf(RaftFailure.class);
         awaitSameContents();
         await().atMost(TestCluster.DEADLINE) // the data is visible before the install ends
-                .until(() -> !store.engine.replicas().isInstalling(TestCluster.REGION));
+                .until(() -> !store.engine.installStates().isInstalling(TestCluster.REGION));
         assertThat(store.fatal).isEmpty();
     }
 
@@ -171,7 +171,7 @@ class SnapshotTransferTest {
         long behind = interruptInstallBeforeMetadataIsSaved();
 
         TestStore store = cluster.open(behind);
-        assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();
+        assertThat(store.engine.installStates().isInstalling(TestCluster.REGION)).isTrue();
         PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
         machine.lastKnownPeers = TestCluster.members(1, 2, 3).voters();
         store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
@@ -192,7 +192,7 @@ class SnapshotTransferTest {
         cluster.open(behind).start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
         Path incoming = dir.resolve("store" + behind + "/staging/in-" + behind + "-" + behind);
         await().atMost(TestCluster.DEADLINE).until(() -> Files.exists(incoming));
-        RaftLog log = cluster.store(leaderId()).engine.replicas().log(TestCluster.REGION);
+        RaftLog log = cluster.store(leaderId()).engine.raftLogs().log(TestCluster.REGION);
         byte[] sent = log.snapshot();
         cluster.putMany("meanwhile", 5 * snapshotAfterEntries, "v");
         assertThat(log.snapshot()).isEqualTo(sent);

@@ -246,7 +246,7 @@ public final class TestCluster implements AutoCloseable {
             }
         }
         for (TestStore store : stores.values()) {
-            eventually().until(() -> store.engine.replicas().log(REGION).firstIndex() > 300);
+            eventually().until(() -> store.engine.raftLogs().log(REGION).firstIndex() > 300);
         }
     }
 

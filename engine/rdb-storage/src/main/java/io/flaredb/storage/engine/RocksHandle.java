@@ -94,6 +94,11 @@ public final class RocksHandle implements AutoCloseable {
         }
     }
 
+    /** Returns the size of all memtables, which a flush writes to disk. */
+    long memtableBytes() {
+        return use(database -> database.property("rocksdb.cur-size-all-mem-tables"));
+    }
+
     /**
      * Closes and reopens the database to recover from a failed write. If opening fails, the
      * database is opened read-only.

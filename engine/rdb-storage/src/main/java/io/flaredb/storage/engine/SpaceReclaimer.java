@@ -4,6 +4,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.rocks.FamilyCompactor;
 import io.flaredb.storage.rocks.RocksStore;
@@ -28,7 +29,8 @@ public final class SpaceReclaimer implements AutoCloseable {
     private final RocksHandle rocks;
     private final RaftLogStore log;
     private final WriteFailureGuard guard;
-    private final ReplicaStorage replicas;
+    private final DiskSpaceMonitor space;
+    private final DiskSpaceGuard spaceGuard;
     private final Map<ColumnFamily, FamilyCompactor> compactors = new EnumMap<>(ColumnFamily.class);
     private final CompactRangeOptions options =
             new CompactRangeOptions()
@@ -43,12 +45,14 @@ public final class SpaceReclaimer implements AutoCloseable {
             RocksHandle rocks,
             RaftLogStore log,
             WriteFailureGuard guard,
-            ReplicaStorage replicas) {
+            DiskSpaceMonitor space,
+            DiskSpaceGuard spaceGuard) {
         this.directory = directory;
         this.rocks = rocks;
         this.log = log;
         this.guard = guard;
-        this.replicas = replicas;
+        this.space = space;
+        this.spaceGuard = spaceGuard;
     }
 
     /**
@@ -74,7 +78,7 @@ public final class SpaceReclaimer implements AutoCloseable {
 
     private boolean compactGarbage(ColumnFamily family) {
 
-        return run(family, each -> each.compactGarbage(replicas.notWritableReason() != null));
+        return run(family, each -> each.compactGarbage(spaceGuard.notWritableReason() != null));
     }
 
     /** Compacts all data, except for the ranges whose output might not fit on the disk. */
@@ -105,8 +109,8 @@ public final class SpaceReclaimer implements AutoCloseable {
                             family, _ -> new FamilyCompactor(store, family, directory, options));
             try {
                 // A compaction first flushes the memtables.
-                replicas.diskSpace().makeRoomFor(store.property("rocksdb.cur-size-all-mem-tables"));
-                compactor.limitJobs(replicas.hasAmpleSpace());
+                space.makeRoomFor(store.property("rocksdb.cur-size-all-mem-tables"));
+                compactor.limitJobs(spaceGuard.hasAmpleSpace());
                 return work.run(compactor);
             } catch (RocksDBException e) {
                 throw RocksErrors.asDiskWrite(e).toStorageException(directory.path());

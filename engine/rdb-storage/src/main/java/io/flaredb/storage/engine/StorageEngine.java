@@ -82,6 +82,13 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
     private final ReplicaStorage replicas;
+    private final RaftLogRegistry raftLogs;
+    private final DiskSpaceGuard spaceGuard;
+    private final InstallStateStore installStates;
+    private final RegionExporter exporter;
+    private final SnapshotInstaller installer;
+    private final ReplicaDestroyer destroyer;
+    private final HistoryStorage history;
     private final ReentrantLock writer = new ReentrantLock();
     private @Nullable StorageBatch openBatch; // guarded by writer
 
@@ -94,7 +101,14 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         this.extensions = new ExtensionStorage(reader);
         this.guard = new WriteFailureGuard(directory, options, rocks);
         this.space = new DiskSpaceMonitor(directory, options);
-        this.replicas = new ReplicaStorage(this, rocks, log, guard, space);
+        this.replicas = new ReplicaStorage(this, rocks, guard, space);
+        this.raftLogs = new RaftLogRegistry(this, rocks, log, guard, space);
+        this.spaceGuard = new DiskSpaceGuard(rocks, guard, space);
+        this.installStates = new InstallStateStore(this, rocks);
+        this.exporter = new RegionExporter(this, rocks, space, spaceGuard);
+        this.installer = new SnapshotInstaller(this, rocks, guard, space, replicas, installStates);
+        this.destroyer = new ReplicaDestroyer(this, guard, replicas, raftLogs, installStates);
+        this.history = new HistoryStorage(rocks, replicas);
     }
 
     /**
@@ -274,9 +288,59 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
         }
     }
 
-    /** Returns the storage operations for replicated regions. */
+    /** Returns the applied state of replicated regions. */
     public ReplicaStorage replicas() {
         return replicas;
+    }
+
+    /** Returns the regions' Raft logs. */
+    public RaftLogRegistry raftLogs() {
+        return raftLogs;
+    }
+
+    /** Returns the checks that reject writes on a full or failed disk. */
+    public DiskSpaceGuard spaceGuard() {
+        return spaceGuard;
+    }
+
+    /** Returns the record of unfinished installs and destroyed replicas. */
+    public InstallStateStore installStates() {
+        return installStates;
+    }
+
+    /** Returns the exporter of regions' snapshots and checksums. */
+    public RegionExporter exporter() {
+        return exporter;
+    }
+
+    /** Returns the installer of snapshots. */
+    public SnapshotInstaller installer() {
+        return installer;
+    }
+
+    /** Returns the destroyer of replicas. */
+    public ReplicaDestroyer destroyer() {
+        return destroyer;
+    }
+
+    /** Returns the regions' watch history. */
+    public HistoryStorage history() {
+        return history;
+    }
+
+    /** Returns the monitor that decides which writes the free disk space permits. */
+    public DiskSpaceMonitor diskSpace() {
+        return space;
+    }
+
+    /**
+     * Returns an empty staging directory for SST files on the engine's disk, creating it if
+     * necessary.
+     *
+     * @param name identifies the directory; the same name always gives the same path
+     */
+    public Path staging(String name) {
+        return directory.staging(name);
     }
 
     /**
@@ -284,7 +348,7 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
      * close it before the engine.
      */
     public SpaceReclaimer newSpaceReclaimer() {
-        return new SpaceReclaimer(directory, rocks, log, guard, replicas);
+        return new SpaceReclaimer(directory, rocks, log, guard, space, spaceGuard);
     }
 
     /**
@@ -445,6 +509,11 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
                 (id, stored) -> new RawEntry(id, toRegionTime().lease(id, Bytes.wrap(stored))));
     }
 
+    /** Returns the approximate size of a key range. Blocks during a write stall. */
+    public long approximateSizeBytes(KeyRange range) {
+        return approximateSizesBytes(List.of(range))[0];
+    }
+
     /**
      * Returns the approximate size of the raw and CAS entries in each range: their compressed size
      * in SST files plus their size in memtables.
@@ -572,6 +641,19 @@ public final class StorageEngine extends AbstractKvView implements AutoCloseable
             try (WriteBatch batch = new WriteBatch()) {
                 filler.fill(database, batch);
                 database.write(batch);
+            }
+        });
+    }
+
+    /**
+     * Durably writes snapshot metadata or install state. Concurrent callers share an fsync (group
+     * commit), and applying entries continues meanwhile.
+     */
+    void writeSynced(BatchFiller filler) {
+        change(database -> {
+            try (WriteBatch batch = new WriteBatch()) {
+                filler.fill(database, batch);
+                database.writeThenSync(batch);
             }
         });
     }

@@ -101,7 +101,7 @@ final class DataDirectoryTest {
     @Test
     void deletesStagingFilesOnOpen() throws Exception {
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            Files.writeString(engine.replicas().staging("in-1").resolve("cas-0.table"), "half");
+            Files.writeString(engine.staging("in-1").resolve("cas-0.table"), "half");
         }
         StorageEngine.open(dir, OPTIONS).close();
         assertThat(dir.resolve("staging")).doesNotExist();

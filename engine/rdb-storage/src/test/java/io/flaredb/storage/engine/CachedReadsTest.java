@@ -93,13 +93,9 @@ final class CachedReadsTest extends EngineFixture {
                 batch.commit();
             }
             SnapshotFiles files =
-                    source.replicas()
-                            .export(
-                                    REGION,
-                                    KeyRange.ALL,
-                                    source.replicas().staging("out"),
-                                    () -> false);
-            engine.replicas().install(REGION, KeyRange.ALL, files, 9, new byte[] {1}, () -> {});
+                    source.exporter()
+                            .export(REGION, KeyRange.ALL, source.staging("out"), () -> false);
+            engine.installer().install(REGION, KeyRange.ALL, files, 9, new byte[] {1}, () -> {});
         }
         assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("new"));
         assertThat(engine.get(Bytes.utf8("gone"))).isNull();
@@ -112,7 +108,7 @@ final class CachedReadsTest extends EngineFixture {
         put("gone", "old");
         swap("k", 0, "old");
         readAll();
-        engine.replicas().destroy(REGION, KeyRange.ALL);
+        engine.destroyer().destroy(REGION, KeyRange.ALL);
         assertThat(engine.get(KEY)).isNull();
         assertThat(engine.getFromMemory(Bytes.utf8("gone"))).isNull();
         assertThat(engine.getVersioned(KEY)).isNull();

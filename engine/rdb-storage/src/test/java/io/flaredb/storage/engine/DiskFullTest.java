@@ -92,7 +92,7 @@ final class DiskFullTest {
                 disk.freeSpace();
                 await().atMost(Duration.ofSeconds(60)).until(() -> write(engine, 10) == null);
                 await().atMost(Duration.ofSeconds(60))
-                        .until(() -> engine.replicas().notWritableReason() == null);
+                        .until(() -> engine.spaceGuard().notWritableReason() == null);
                 assertAcknowledgedWritesPresent(engine);
             }
             long applied = engine.appliedIndex(REGION);
@@ -127,14 +127,14 @@ final class DiskFullTest {
         long missingBytes;
         try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             disk.fillUpTo(freeBytes);
-            await().until(engine.replicas().diskSpace()::isLow);
-            missingBytes = engine.replicas().diskSpace().missingBytesFor(neededBytes);
+            await().until(engine.diskSpace()::isLow);
+            missingBytes = engine.diskSpace().missingBytesFor(neededBytes);
         }
         disk.freeSpace();
         disk.fillUpTo(freeBytes + missingBytes + (1 << 19)); // opening writes a few files
 
         try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS, ProcessRole.STORE)) {
-            assertThat(engine.replicas().diskSpace().missingBytesFor(neededBytes)).isZero();
+            assertThat(engine.diskSpace().missingBytesFor(neededBytes)).isZero();
         }
     }
 
@@ -146,10 +146,10 @@ final class DiskFullTest {
             }
             disk.fillUpTo(1 << 20);
             await().atMost(Duration.ofSeconds(60))
-                    .until(() -> engine.replicas().notWritableReason() != null);
-            Path out = engine.replicas().staging("out");
+                    .until(() -> engine.spaceGuard().notWritableReason() != null);
+            Path out = engine.staging("out");
             assertThatThrownBy(
-                            () -> engine.replicas().export(REGION, KeyRange.ALL, out, () -> false))
+                            () -> engine.exporter().export(REGION, KeyRange.ALL, out, () -> false))
                     .isInstanceOf(NotWritableException.class)
                     .hasMessageContaining("disk full");
             assertAcknowledgedWritesPresent(engine);
@@ -182,7 +182,7 @@ final class DiskFullTest {
     void keepsAcknowledgedLogEntriesWhenDiskFills() throws Exception {
         List<RaftLog.Entry> entry = List.of(new RaftLog.Entry(randomBytes(20_000), false));
         try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
-            RaftLog log = engine.replicas().log(REGION);
+            RaftLog log = engine.raftLogs().log(REGION);
             disk.fillUpTo(5 << 20);
             assertThat(appendUntilFailure(log, entry))
                     .isInstanceOf(WriteFailedException.class)
@@ -195,7 +195,7 @@ final class DiskFullTest {
             assertThat(log.read(written)).isEqualTo(entry.getFirst().bytes());
         }
         try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
-            RaftLog log = engine.replicas().log(REGION);
+            RaftLog log = engine.raftLogs().log(REGION);
             assertThat(log.lastIndex()).isEqualTo(written);
             log.append(written + 1, entry);
             for (int index = 1; index <= written + 1; index++) {
@@ -304,7 +304,7 @@ final class DiskFullTest {
                 .hasMessageStartingWith(message);
         assertThatThrownBy(() -> engine.putRegion(REGION, new byte[0]))
                 .isInstanceOf(NotWritableException.class);
-        assertThat(engine.replicas().notWritableReason()).isEqualTo("disk full");
+        assertThat(engine.spaceGuard().notWritableReason()).isEqualTo("disk full");
     }
 
     private Throwable writeUntilFailure(StorageEngine engine, int valueBytes) {

@@ -121,7 +121,7 @@ final class ExpiryFormatTest extends EngineFixture {
     }
 
     private static long checksum(StorageEngine of) {
-        return of.replicas()
+        return of.exporter()
                 .checksum(REGION, KeyRange.ALL, Canonicalizer.AS_STORED, () -> false, Runnable::run)
                 .join()
                 .checksum();

@@ -57,7 +57,7 @@ final class LifecycleTest extends EngineFixture {
                         return !Files.exists(directory);
                     });
             await().untilAsserted(() ->
-                    assertThat(doomed.replicas().notWritableReason())
+                    assertThat(doomed.spaceGuard().notWritableReason())
                             .isEqualTo("it has been deleted"));
         }
     }

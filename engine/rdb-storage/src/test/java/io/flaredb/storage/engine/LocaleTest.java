@@ -30,14 +30,14 @@ class LocaleTest {
         Locale.setDefault(Locale.of("fa", "IR"));
         assertThat("%d".formatted(1)).isNotEqualTo("1");
         try (StorageEngine engine = open()) {
-            engine.replicas()
+            engine.raftLogs()
                     .log(REGION)
                     .append(1, List.of(new RaftLog.Entry(new byte[] {7}, false)));
         }
 
         Locale.setDefault(Locale.ROOT);
         try (StorageEngine engine = open()) {
-            assertThat(engine.replicas().log(REGION).read(1)).containsExactly(7);
+            assertThat(engine.raftLogs().log(REGION).read(1)).containsExactly(7);
         }
     }
 

@@ -205,7 +205,7 @@ final class MonotonicReadsTest extends EngineFixture {
             readers.add(
                     threads.submit(() -> {
                         while (!written.get()) {
-                            engine.replicas().destroy(DESTROYED, UNUSED_RANGE);
+                            engine.destroyer().destroy(DESTROYED, UNUSED_RANGE);
                         }
                     }));
             try {

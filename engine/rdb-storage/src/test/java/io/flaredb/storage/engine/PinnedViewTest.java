@@ -15,13 +15,12 @@ final class PinnedViewTest extends EngineFixture {
     @Test
     void keepsItsDataThroughASnapshotInstallAndACompaction() {
         put("k", "installed");
-        ReplicaStorage replicas = engine.replicas();
         SnapshotFiles files =
-                replicas.export(REGION, KeyRange.ALL, replicas.staging("out"), () -> false);
+                engine.exporter().export(REGION, KeyRange.ALL, engine.staging("out"), () -> false);
         put("k", "pinned");
         try (PinnedView view = engine.pin();
                 SpaceReclaimer reclaimer = engine.newSpaceReclaimer()) {
-            replicas.install(REGION, KeyRange.ALL, files, 9, new byte[] {1}, () -> {});
+            engine.installer().install(REGION, KeyRange.ALL, files, 9, new byte[] {1}, () -> {});
             reclaimer.compactAllData();
 
             assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("installed"));

@@ -82,7 +82,7 @@ class RaftLogOpenerTest {
 
         for (int restart = 0; restart < 3; restart++) { // restarts must not advance the position
             try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-                assertThat(engine.replicas().durableLogPosition()).isLessThan(reported);
+                assertThat(engine.raftLogs().durablePosition()).isLessThan(reported);
             }
         }
     }
@@ -119,12 +119,12 @@ class RaftLogOpenerTest {
     private static long append(Path data) {
         try (StorageEngine engine = StorageEngine.open(data, OPTIONS)) {
             append(engine);
-            return engine.replicas().durableLogPosition();
+            return engine.raftLogs().durablePosition();
         }
     }
 
     private static void append(StorageEngine engine) {
-        RaftLog log = engine.replicas().log(REGION);
+        RaftLog log = engine.raftLogs().log(REGION);
         log.append(log.lastIndex() + 1, List.of(new RaftLog.Entry(new byte[] {1}, false)));
     }
 

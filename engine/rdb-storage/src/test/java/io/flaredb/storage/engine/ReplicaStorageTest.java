@@ -133,7 +133,7 @@ class ReplicaStorageTest extends EngineFixture {
 
     private void checkAfterKill(int term, long acknowledged) {
         engine = StorageEngine.open(dir, SMALL);
-        RaftLog log = engine.replicas().log(REGION);
+        RaftLog log = engine.raftLogs().log(REGION);
         assertThat(log.hardState()).isEqualTo(new HardState(term, "voted"));
         assertThat(log.lastIndex()).isGreaterThanOrEqualTo(acknowledged);
         assertThat(engine.appliedIndex(REGION) % 2).isZero();

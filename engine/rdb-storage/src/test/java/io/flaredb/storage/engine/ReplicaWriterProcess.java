@@ -27,8 +27,7 @@ final class ReplicaWriterProcess {
 
     public static void main(String[] args) {
         try (StorageEngine engine = StorageEngine.open(Path.of(args[0]), EngineFixture.SMALL)) {
-            ReplicaStorage replicas = engine.replicas();
-            RaftLog log = replicas.log(REGION);
+            RaftLog log = engine.raftLogs().log(REGION);
             log.save(new HardState(Long.parseLong(args[1]), "voted"));
             System.out.println("vote " + args[1]);
             replay(engine, log);
@@ -37,7 +36,7 @@ final class ReplicaWriterProcess {
                 System.out.println("entry " + index);
                 apply(engine, index);
                 if (index % 100 == 0) {
-                    log.truncatePrefix(applied(replicas.flushedIndex(REGION)) + 1);
+                    log.truncatePrefix(applied(engine.replicas().flushedIndex(REGION)) + 1);
                 }
             }
         }

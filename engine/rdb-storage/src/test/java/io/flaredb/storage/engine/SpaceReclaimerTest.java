@@ -197,7 +197,7 @@ class SpaceReclaimerTest {
                 reclaimer.compactAllData();
                 disk.fillUpTo(10 << 20);
                 forKeys(keys / 5, (batch, i) -> batch.delete(key(5 * i)));
-                await().until(() -> engine.replicas().notWritableReason() != null);
+                await().until(() -> engine.spaceGuard().notWritableReason() != null);
 
                 reclaim();
 
@@ -222,7 +222,7 @@ class SpaceReclaimerTest {
                 fill(KEYS);
                 disk.fillUpTo(10 << 20);
                 deleteAll(deletion);
-                await().until(() -> engine.replicas().notWritableReason() != null);
+                await().until(() -> engine.spaceGuard().notWritableReason() != null);
 
                 reclaim();
                 reclaim();
@@ -243,7 +243,7 @@ class SpaceReclaimerTest {
             try (var ignored = engine.pin()) {
                 disk.fillUpTo(10 << 20);
                 deleteAll("keys");
-                await().until(() -> engine.replicas().notWritableReason() != null);
+                await().until(() -> engine.spaceGuard().notWritableReason() != null);
                 int rewrites = 0;
 
                 for (int call = 0; call < 40; call++) {
@@ -277,7 +277,7 @@ class SpaceReclaimerTest {
             case "keys" -> forKeys(KEYS, (batch, i) -> batch.delete(key(i)));
             case "range" -> apply(batch -> batch.deleteRange(KeyRange.ALL));
             case "overwrite" -> forKeys(KEYS, (batch, i) -> batch.put(key(i), noise(10)));
-            default -> engine.replicas().destroy(REGION, KeyRange.ALL);
+            default -> engine.destroyer().destroy(REGION, KeyRange.ALL);
         }
     }
 

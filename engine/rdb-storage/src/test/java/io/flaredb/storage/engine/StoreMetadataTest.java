@@ -119,7 +119,7 @@ final class StoreMetadataTest extends EngineFixture {
         StorageStats stats = engine.stats();
         assertThat(stats.freeDiskBytes()).isPositive();
         assertThat(stats.sstBytes()).isZero();
-        assertThat(engine.replicas().notWritableReason()).isNull();
+        assertThat(engine.spaceGuard().notWritableReason()).isNull();
         reopen();
         assertThat(engine.stats().sstBytes()).isPositive();
     }

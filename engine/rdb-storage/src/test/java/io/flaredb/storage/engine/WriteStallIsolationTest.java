@@ -35,7 +35,7 @@ class WriteStallIsolationTest {
     void appendsAndVotesProceedDuringDataWriteStall() {
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS);
                 ExecutorService threads = Executors.newCachedThreadPool()) {
-            RaftLog log = engine.replicas().log(REGION);
+            RaftLog log = engine.raftLogs().log(REGION);
             Env env = Env.getDefault();
             int flushThreads = env.getBackgroundThreads(Priority.HIGH);
             int compactionThreads = env.getBackgroundThreads(Priority.LOW);

@@ -24,7 +24,7 @@ class RaftLogTest extends EngineFixture {
     }
 
     private RaftLog log() {
-        return engine.replicas().log(REGION);
+        return engine.raftLogs().log(REGION);
     }
 
     private RaftLog reopened() {
@@ -146,8 +146,8 @@ class RaftLogTest extends EngineFixture {
 
     @Test
     void doesNotAffectAdjacentRegions() {
-        RaftLog below = engine.replicas().log(new RegionId(REGION.value() - 1));
-        RaftLog above = engine.replicas().log(new RegionId(REGION.value() + 1));
+        RaftLog below = engine.raftLogs().log(new RegionId(REGION.value() - 1));
+        RaftLog above = engine.raftLogs().log(new RegionId(REGION.value() + 1));
         below.append(1, List.of(entry("below")));
         above.append(1, List.of(entry("above")));
         log().append(1, List.of(entry("a"), entry("b")));
@@ -177,7 +177,7 @@ class RaftLogTest extends EngineFixture {
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
             List<Future<?>> done = new ArrayList<>();
             for (int group = 1; group <= groups; group++) {
-                RaftLog log = engine.replicas().log(new RegionId(group));
+                RaftLog log = engine.raftLogs().log(new RegionId(group));
                 done.add(
                         threads.submit(() -> {
                             for (int i = 1; i <= entries; i++) {
@@ -191,7 +191,7 @@ class RaftLogTest extends EngineFixture {
         }
         reopen();
         for (int group = 1; group <= groups; group++) {
-            RaftLog log = engine.replicas().log(new RegionId(group));
+            RaftLog log = engine.raftLogs().log(new RegionId(group));
             assertThat(log.lastIndex()).isEqualTo(entries);
             assertEntry(log, entries, "e" + entries);
         }

@@ -35,10 +35,10 @@ final class TableFormatTest extends EngineFixture {
     @Test
     void writesDataLogAndSnapshotFilesInFormat6() throws Exception {
         engine.put(Bytes.utf8("key"), Bytes.utf8("value"));
-        engine.replicas().log(REGION).save(new HardState(1, "me"));
+        engine.raftLogs().log(REGION).save(new HardState(1, "me"));
         reopen(); // flushes both instances
-        Path exported = engine.replicas().staging("out");
-        engine.replicas().export(REGION, KeyRange.ALL, exported, () -> false);
+        Path exported = engine.staging("out");
+        engine.exporter().export(REGION, KeyRange.ALL, exported, () -> false);
 
         assertFormat(DataDirectory.list(dir, "*.sst"), "LZ4");
         assertFormat(DataDirectory.list(dir.resolve("raft"), "*.sst"), "NoCompression");

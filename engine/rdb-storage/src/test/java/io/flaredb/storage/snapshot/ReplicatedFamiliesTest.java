@@ -56,16 +56,16 @@ final class ReplicatedFamiliesTest extends EngineFixture {
     }
 
     private static long checksum(StorageEngine of, RegionId region, KeyRange range) {
-        return of.replicas()
+        return of.exporter()
                 .checksum(region, range, Canonicalizer.AS_STORED, () -> false, Runnable::run)
                 .join()
                 .checksum();
     }
 
     private void installRangeInto(StorageEngine target) {
-        Path staging = engine.replicas().staging("out");
-        SnapshotFiles files = engine.replicas().export(REGION, RANGE, staging, () -> false);
-        target.replicas().install(REGION, RANGE, files, 0, new byte[] {1}, () -> {});
+        Path staging = engine.staging("out");
+        SnapshotFiles files = engine.exporter().export(REGION, RANGE, staging, () -> false);
+        target.installer().install(REGION, RANGE, files, 0, new byte[] {1}, () -> {});
     }
 
     @Test
@@ -102,7 +102,7 @@ final class ReplicatedFamiliesTest extends EngineFixture {
         populate(family);
         long neighbor = checksum(engine, NEIGHBOR, NEIGHBOR_RANGE);
 
-        engine.replicas().destroy(REGION, RANGE);
+        engine.destroyer().destroy(REGION, RANGE);
 
         assertThat(checksum(engine, NEIGHBOR, NEIGHBOR_RANGE)).isEqualTo(neighbor);
         engine.close();

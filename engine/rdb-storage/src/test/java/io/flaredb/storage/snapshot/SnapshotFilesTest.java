@@ -69,8 +69,8 @@ class SnapshotFilesTest extends EngineFixture {
     }
 
     private SnapshotFiles exported(KeyRange range) {
-        Path directory = engine.replicas().staging("out");
-        return engine.replicas().export(REGION, range, directory, () -> false);
+        Path directory = engine.staging("out");
+        return engine.exporter().export(REGION, range, directory, () -> false);
     }
 
     private static List<RawEntry> raw(StorageEngine engine) {
@@ -108,7 +108,7 @@ class SnapshotFilesTest extends EngineFixture {
                 putting("d", "other's"));
         apply(other, 5, swapIn("bb", "old"), swapIn("z", "other's"));
 
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
 
         for (int opened = 0; opened < 2; opened++) {
             assertThat(raw(other))
@@ -124,8 +124,8 @@ class SnapshotFilesTest extends EngineFixture {
             assertThat(other.appliedIndex(REGION)).isEqualTo(7);
             assertThat(other.applyState(REGION).versionFloor()).isEqualTo(1);
             assertThat(other.replicas().flushedIndex(REGION)).isEqualTo(7);
-            assertThat(other.replicas().isInstalling(REGION)).isFalse();
-            assertThat(other.replicas().log(REGION).snapshot()).isEqualTo(METADATA);
+            assertThat(other.installStates().isInstalling(REGION)).isFalse();
+            assertThat(other.raftLogs().log(REGION).snapshot()).isEqualTo(METADATA);
             other.close();
             other = StorageEngine.open(otherDir, SMALL);
         }
@@ -134,7 +134,7 @@ class SnapshotFilesTest extends EngineFixture {
     @Test
     void installRaisesAppliedIndexToMinimum() {
         apply(engine, 1, putting("b", "1"));
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 9, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 9, METADATA, () -> {});
         assertThat(other.appliedIndex(REGION)).isEqualTo(9);
         apply(other, 10, putting("b", "2"));
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("2"));
@@ -148,7 +148,7 @@ class SnapshotFilesTest extends EngineFixture {
         assertThat(other.applyState(REGION).versionFloor()).isEqualTo(1);
         apply(engine, 1, putting("b", "1"));
 
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 1, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 1, METADATA, () -> {});
 
         for (int opened = 0; opened < 2; opened++) {
             assertThat(other.applyState(REGION).versionFloor()).isZero();
@@ -159,7 +159,7 @@ class SnapshotFilesTest extends EngineFixture {
     }
 
     private static RegionChecksum checksumOf(StorageEngine engine) {
-        return engine.replicas()
+        return engine.exporter()
                 .checksum(REGION, B_TO_D, Canonicalizer.AS_STORED, () -> false, Runnable::run)
                 .join();
     }
@@ -167,7 +167,7 @@ class SnapshotFilesTest extends EngineFixture {
     @Test
     void installsEmptySnapshot() {
         apply(other, 1, putting("b", "old"));
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 3, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 3, METADATA, () -> {});
         assertThat(other.get(Bytes.utf8("b"))).isNull();
         assertThat(other.appliedIndex(REGION)).isEqualTo(3);
     }
@@ -177,7 +177,7 @@ class SnapshotFilesTest extends EngineFixture {
         for (int i = 0; i < 5_000; i++) {
             apply(engine, 2L * i + 1, putting("c" + i, "v" + i), putting("c" + i + "x", "w"));
         }
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
         assertThat(raw(other)).hasSize(10_000).isEqualTo(raw(engine));
     }
 
@@ -192,9 +192,9 @@ class SnapshotFilesTest extends EngineFixture {
         for (int i = 10; i < 50; i++) {
             apply(engine, i, putting("c" + i, "v"));
             KeyRange one = new KeyRange(Bytes.utf8("c" + i), Bytes.utf8("c" + (i + 1)));
-            Path directory = engine.replicas().staging("out" + i);
+            Path directory = engine.staging("out" + i);
             files.addAll(
-                    engine.replicas()
+                    engine.exporter()
                             .export(REGION, one, directory, () -> false)
                             .of(ColumnFamily.RAW));
         }
@@ -203,7 +203,7 @@ class SnapshotFilesTest extends EngineFixture {
         SnapshotFiles all =
                 new SnapshotFiles(
                         ApplyState.NONE.withAppliedIndex(50), Map.of(ColumnFamily.RAW, files));
-        other.replicas().install(REGION, B_TO_D, all, 0, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, all, 0, METADATA, () -> {});
 
         assertThat(raw(other)).isEqualTo(raw(engine));
         other.close();
@@ -217,7 +217,7 @@ class SnapshotFilesTest extends EngineFixture {
         apply(engine, 1, putting("b", "1"));
         SnapshotFiles files = exported(B_TO_D);
         apply(engine, 2, putting("b", "2"));
-        other.replicas().install(REGION, B_TO_D, files, 0, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, files, 0, METADATA, () -> {});
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("1"));
         assertThat(other.appliedIndex(REGION)).isEqualTo(1);
     }
@@ -227,8 +227,8 @@ class SnapshotFilesTest extends EngineFixture {
         for (int i = 0; i < 2_000; i++) {
             apply(engine, i + 1, putting("c" + i, "v"));
         }
-        Path directory = engine.replicas().staging("out");
-        assertThatThrownBy(() -> engine.replicas().export(REGION, B_TO_D, directory, () -> true))
+        Path directory = engine.staging("out");
+        assertThatThrownBy(() -> engine.exporter().export(REGION, B_TO_D, directory, () -> true))
                 .isInstanceOf(CancellationException.class);
     }
 
@@ -239,7 +239,7 @@ class SnapshotFilesTest extends EngineFixture {
         }
         AtomicInteger polls = new AtomicInteger();
         CompletableFuture<RegionChecksum> result =
-                engine.replicas()
+                engine.exporter()
                         .checksum(
                                 REGION,
                                 B_TO_D,
@@ -255,8 +255,8 @@ class SnapshotFilesTest extends EngineFixture {
                 new SnapshotFiles(
                         ApplyState.NONE.withAppliedIndex(1),
                         Map.of(ColumnFamily.RAW, List.of(otherDir.resolve("absent.table"))));
-        assertThatThrownBy(
-                        () -> other.replicas().install(REGION, B_TO_D, lost, 0, METADATA, () -> {}))
+        assertThatThrownBy(() ->
+                        other.installer().install(REGION, B_TO_D, lost, 0, METADATA, () -> {}))
                 .isInstanceOf(StorageException.class);
     }
 
@@ -265,8 +265,8 @@ class SnapshotFilesTest extends EngineFixture {
         apply(other, 1, putting("b", "old"));
         failInstall();
 
-        Path directory = other.replicas().staging("out");
-        assertThatThrownBy(() -> other.replicas().export(REGION, B_TO_D, directory, () -> false))
+        Path directory = other.staging("out");
+        assertThatThrownBy(() -> other.exporter().export(REGION, B_TO_D, directory, () -> false))
                 .hasMessage("the data of region 7 is being replaced or deleted");
     }
 
@@ -275,14 +275,14 @@ class SnapshotFilesTest extends EngineFixture {
         apply(engine, 1, putting("b", "1"));
         AtomicBoolean installing = new AtomicBoolean();
 
-        other.replicas()
+        other.installer()
                 .install(
                         REGION,
                         B_TO_D,
                         exported(B_TO_D),
                         0,
                         METADATA,
-                        () -> installing.set(other.replicas().isInstalling(REGION)));
+                        () -> installing.set(other.installStates().isInstalling(REGION)));
 
         assertThat(installing).isTrue();
     }
@@ -294,20 +294,20 @@ class SnapshotFilesTest extends EngineFixture {
         failInstall();
         other.close();
         other = StorageEngine.open(otherDir, SMALL);
-        assertThat(other.replicas().isInstalling(REGION)).isTrue();
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
-        assertThat(other.replicas().isInstalling(REGION)).isFalse();
+        assertThat(other.installStates().isInstalling(REGION)).isTrue();
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
+        assertThat(other.installStates().isInstalling(REGION)).isFalse();
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("1"));
     }
 
     @Test
     void quarantineKeepsOnlyTheLatestCopyOfARegion() {
         apply(engine, 1, putting("b", "1"));
-        Path first = engine.replicas().quarantine(REGION, B_TO_D, () -> false);
+        Path first = engine.exporter().quarantine(REGION, B_TO_D, () -> false);
         apply(engine, 2, swapIn("c", "2"));
-        engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
+        engine.raftLogs().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
 
-        assertThat(engine.replicas().quarantine(REGION, B_TO_D, () -> false)).isEqualTo(first);
+        assertThat(engine.exporter().quarantine(REGION, B_TO_D, () -> false)).isEqualTo(first);
 
         reopen();
         assertThat(first.resolve("cas-0.table")).isNotEmptyFile();
@@ -317,32 +317,32 @@ class SnapshotFilesTest extends EngineFixture {
     void deletingDataForASnapshotKeepsTheLogAndOtherRegions() {
         apply(engine, 1, putting("b", "right"));
         apply(other, 1, putting("a", "not mine"), putting("b", "wrong"));
-        other.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
+        other.raftLogs().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
 
-        other.replicas().deleteDataAndRequireSnapshot(REGION, B_TO_D);
+        other.installer().deleteDataAndRequireSnapshot(REGION, B_TO_D);
 
         other.close();
         other = StorageEngine.open(otherDir, SMALL);
-        assertThat(other.replicas().isInstalling(REGION)).isTrue();
-        assertThat(other.replicas().log(REGION).lastIndex()).isOne();
+        assertThat(other.installStates().isInstalling(REGION)).isTrue();
+        assertThat(other.raftLogs().log(REGION).lastIndex()).isOne();
         assertThat(raw(other)).extracting(RawEntry::key).containsExactly(Bytes.utf8("a"));
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
+        other.installer().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("right"));
     }
 
     @Test
     void destroyDeletesDataLogAndMetadata() {
         engine.putRegion(REGION, METADATA);
-        engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
-        engine.replicas().log(REGION).save(new HardState(3, "me"));
+        engine.raftLogs().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
+        engine.raftLogs().log(REGION).save(new HardState(3, "me"));
         apply(engine, 1, putting("a", "not mine"), putting("b", "1"));
-        engine.replicas().destroy(REGION, B_TO_D);
+        engine.destroyer().destroy(REGION, B_TO_D);
         reopen();
         assertThat(raw(engine)).hasSize(1);
         assertThat(engine.regions()).isEmpty();
         assertThat(engine.appliedIndex(REGION)).isZero();
-        assertThat(engine.replicas().log(REGION).lastIndex()).isZero();
-        assertThat(engine.replicas().log(REGION).hardState()).isEqualTo(HardState.NONE);
-        assertThat(engine.replicas().isInstalling(REGION)).isFalse();
+        assertThat(engine.raftLogs().log(REGION).lastIndex()).isZero();
+        assertThat(engine.raftLogs().log(REGION).hardState()).isEqualTo(HardState.NONE);
+        assertThat(engine.installStates().isInstalling(REGION)).isFalse();
     }
 }

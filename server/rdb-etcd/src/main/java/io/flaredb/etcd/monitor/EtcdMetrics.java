@@ -11,7 +11,7 @@ import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Timer;
@@ -49,7 +49,7 @@ public final class EtcdMetrics implements AutoCloseable {
     private final PrometheusMeterRegistry registry =
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     private final KeySpaceClient keySpace;
-    private final ReplicaStorage storage;
+    private final StorageEngine engine;
     private final BooleanSupplier hasLostQuorum;
     private final IntSupplier watchers;
     private final Counter leaderChanges;
@@ -66,12 +66,12 @@ public final class EtcdMetrics implements AutoCloseable {
 
     public EtcdMetrics(
             KeySpaceClient keySpace,
-            ReplicaStorage storage,
+            StorageEngine engine,
             BooleanSupplier hasLostQuorum,
             IntSupplier watchers) {
         this.hasLostQuorum = hasLostQuorum;
         this.keySpace = keySpace;
-        this.storage = storage;
+        this.engine = engine;
         this.watchers = watchers;
         leaderChanges =
                 Counter.builder("etcd.server.leader.changes.seen")
@@ -87,7 +87,8 @@ public final class EtcdMetrics implements AutoCloseable {
                         .serviceLevelObjectives(FSYNC_BUCKETS)
                         .register(registry);
         stopObservingFsyncs =
-                storage.observeLogFsyncs(nanos -> fsyncs.record(nanos, TimeUnit.NANOSECONDS));
+                engine.raftLogs()
+                        .observeFsyncs(nanos -> fsyncs.record(nanos, TimeUnit.NANOSECONDS));
     }
 
     /** Returns an observer for the calls of the key space's port. */
@@ -137,7 +138,7 @@ public final class EtcdMetrics implements AutoCloseable {
                 gauges.gauge(
                         "etcd.server.quota.backend.bytes",
                         "Size of the key space at which this node's disk would reject writes",
-                        () -> (double) (status.getDbSize() + storage.diskSpace().writableBytes()));
+                        () -> (double) (status.getDbSize() + engine.diskSpace().writableBytes()));
             }
             // Scripts compare the values with whole numbers as etcd prints them.
             String series = registry.scrape().replace(".0\n", "\n");

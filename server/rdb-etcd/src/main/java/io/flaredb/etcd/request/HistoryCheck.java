@@ -38,12 +38,9 @@ record HistoryCheck(long revisions, long sizeBytes, Duration quietPeriod) {
         ChangePosition from = ChangePosition.after(oldest);
         ChangePosition to = ChangePosition.after(state.getRevision());
         long storedBytes =
-                engine.replicas()
-                                .approximateSizeBytes(
-                                        new KeyRange(layout.change(from), layout.change(to)))
-                        + engine.replicas()
-                                .approximateSizeBytes(
-                                        new KeyRange(layout.value(from), layout.value(to)));
+                engine.approximateSizeBytes(new KeyRange(layout.change(from), layout.change(to)))
+                        + engine.approximateSizeBytes(
+                                new KeyRange(layout.value(from), layout.value(to)));
         return count < revisions && storedBytes < sizeBytes
                 ? null
                 : "the %s has a history of %d revisions and about %d MiB that is not being compacted; set --etcd-auto-compaction-retention, or run 'etcdctl compact'"

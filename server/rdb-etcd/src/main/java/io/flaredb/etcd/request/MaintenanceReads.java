@@ -55,7 +55,7 @@ public final class MaintenanceReads {
                             StatusResponse.newBuilder()
                                     .setDbSize(Math.max(MIN_SIZE_BYTES, sizeBytes))
                                     .setDbSizeInUse(Math.max(MIN_SIZE_BYTES, sizeBytes))
-                                    .setDbSizeQuota(engine.replicas().diskSpace().diskBytes())
+                                    .setDbSizeQuota(engine.diskSpace().diskBytes())
                                     .setLeader(leader == null ? 0 : leader.storeId())
                                     .setRaftIndex(appliedIndex)
                                     .setRaftAppliedIndex(appliedIndex);
@@ -86,8 +86,7 @@ public final class MaintenanceReads {
                 ? sizeBytes[0]
                 : Math.max(
                         sizeBytes[0],
-                        engine.replicas()
-                                .approximateSizeBytes(reader.layout().namespace().range()));
+                        engine.approximateSizeBytes(reader.layout().namespace().range()));
     }
 
     ExtensionOperation alarms() {
@@ -114,7 +113,7 @@ public final class MaintenanceReads {
     private boolean isOutOfSpace(RegionPeer region) {
         return region.isLeader()
                 && (region.space().lacksQuorumWithDiskSpace()
-                        || (engine.replicas().diskSpace().isLow()
+                        || (engine.diskSpace().isLow()
                                 && region.space().successorsWithDiskSpace().isEmpty()));
     }
 

@@ -12,7 +12,7 @@ import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.NotWritableException;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -46,18 +46,20 @@ public final class EtcdSnapshotSender
     private static final int MAX_STALL_MINUTES = 10;
 
     private final KeySpaceClient keySpace;
-    private final ReplicaStorage storage;
+    private final StorageEngine engine;
     private final AuditLog audit;
     private final SnapshotSpooler spooler;
     private final Semaphore files = new Semaphore(MAX_FILES, true);
 
-    public EtcdSnapshotSender(KeySpaceClient keySpace, ReplicaStorage storage, AuditLog audit) {
+    public EtcdSnapshotSender(KeySpaceClient keySpace, StorageEngine engine, AuditLog audit) {
         this.keySpace = keySpace;
-        this.storage = storage;
+        this.engine = engine;
         this.audit = audit;
         this.spooler =
                 new SnapshotSpooler(
-                        keySpace::execute, keySpace::readReplica, storage::checkSpaceFor);
+                        keySpace::execute,
+                        keySpace::readReplica,
+                        engine.spaceGuard()::checkSpaceFor);
     }
 
     @Override
@@ -73,9 +75,9 @@ public final class EtcdSnapshotSender
     }
 
     /** The file is unlinked at once. Until then, another call must not empty the directory. */
-    private static synchronized FileChannel newFile(ReplicaStorage storage) throws IOException {
+    private static synchronized FileChannel newFile(StorageEngine engine) throws IOException {
         return FileChannel.open(
-                Files.createTempFile(storage.staging("etcd-snapshots"), null, null),
+                Files.createTempFile(engine.staging("etcd-snapshots"), null, null),
                 StandardOpenOption.READ,
                 StandardOpenOption.WRITE,
                 StandardOpenOption.DELETE_ON_CLOSE);
@@ -103,7 +105,7 @@ public final class EtcdSnapshotSender
                     audit.started(caller, OPERATION, arguments);
                 }
                 files.acquire();
-                try (FileChannel file = newFile(storage)) {
+                try (FileChannel file = newFile(engine)) {
                     long revision = spooler.writeTo(file);
                     spooler.authorize(() -> caller); // the file may be newer than the permission
                     arguments += " revision=" + revision;

@@ -134,8 +134,7 @@ class CorruptAlarmTest {
     }
 
     private static Path blockStaging(StoreServer store) throws IOException {
-        Path staging =
-                Objects.requireNonNull(store.node().engine().replicas().staging("any").getParent());
+        Path staging = Objects.requireNonNull(store.node().engine().staging("any").getParent());
         Files.move(staging, staging.resolveSibling("moved"));
         return Files.createFile(staging);
     }

@@ -42,8 +42,8 @@ final class TermLog implements MetadataLog {
             Supplier<PlacementDriverException.NotLeader> notLeader) {
         this.group = group;
         this.term = term;
-        this.raftLog = engine.replicas().log(group.region());
-        this.space = engine.replicas().diskSpace();
+        this.raftLog = engine.raftLogs().log(group.region());
+        this.space = engine.diskSpace();
         this.notLeader = notLeader;
     }
 

@@ -104,11 +104,11 @@ public final class WriteAdmission {
 
     /** Lets only commands that add no data use the reserved disk space. */
     private void checkDiskSpace(RegionPeer region, RaftCommand command, int sizeBytes) {
-        DiskSpaceMonitor space = engine.replicas().diskSpace();
+        DiskSpaceMonitor space = engine.diskSpace();
         if (command.addsData()) {
             region.space().checkSpaceForData();
         } else if (!space.isLow()) {
-            engine.replicas().checkWritable();
+            engine.spaceGuard().checkWritable();
         } else if (!space.tryUseReserve(budget.usedBytes() + sizeBytes)) {
             throw RegionErrors.serverIsBusy(
                     RejectionReason.NOT_WRITABLE,

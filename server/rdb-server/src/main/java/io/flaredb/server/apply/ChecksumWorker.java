@@ -37,7 +37,7 @@ public final class ChecksumWorker implements AutoCloseable {
     private final AtomicLong pauseEndNanos;
     private volatile boolean closed;
 
-    /** See {@link io.flaredb.storage.engine.ReplicaStorage#checksum}. */
+    /** See {@link io.flaredb.storage.engine.RegionExporter#checksum}. */
     interface ChecksumFunction {
         CompletableFuture<RegionChecksum> compute(
                 RegionId region, KeyRange range, BooleanSupplier cancelled, Executor executor);
@@ -53,7 +53,7 @@ public final class ChecksumWorker implements AutoCloseable {
         this(
                 scheduler,
                 (region, range, cancelled, executor) ->
-                        engine.replicas()
+                        engine.exporter()
                                 .checksum(
                                         region,
                                         range,

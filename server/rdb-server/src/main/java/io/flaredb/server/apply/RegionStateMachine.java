@@ -105,7 +105,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     /** Creates the adapter. Call it before the region's Raft group starts. */
     public RegionStateMachine(Replica replica) {
         this.replica = replica;
-        this.lastIndexAtStart = replica.engine.replicas().log(replica.kv.region()).lastIndex();
+        this.lastIndexAtStart = replica.engine.raftLogs().log(replica.kv.region()).lastIndex();
         resetClockToStoredTime();
         loadTransactions();
     }
@@ -175,7 +175,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     public void checkSnapshot(ApplyState snapshot) {
         replica.installGate.check();
         replica.engine
-                .replicas()
+                .installer()
                 .checkInstallable(replica.kv.region(), replica.kv.bounds(), snapshot);
     }
 

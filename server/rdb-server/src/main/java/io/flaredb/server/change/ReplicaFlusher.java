@@ -77,7 +77,7 @@ public record ReplicaFlusher(
      */
     CompletableFuture<Void> flushAllUnlessIdle(Region region) {
         RegionId id = new RegionId(region.getId());
-        return engine.appliedIndex(id) < engine.replicas().log(id).firstIndex()
+        return engine.appliedIndex(id) < engine.raftLogs().log(id).firstIndex()
                 ? flush(region, 0, region.getPeersCount() - 1)
                 : flushAll(region);
     }

@@ -99,7 +99,7 @@ public final class StoreCompactor implements AutoCloseable {
 
     private void onTick() {
         try {
-            if (++ticks % TICKS_PER_CHECK == 0 || !engine.replicas().hasAmpleSpace()) {
+            if (++ticks % TICKS_PER_CHECK == 0 || !engine.spaceGuard().hasAmpleSpace()) {
                 reclaimer.compactTrimmedHistory();
                 long before = reclaimer.dataBytes();
                 if (reclaimer.compactDeletedData()) {
@@ -142,13 +142,13 @@ public final class StoreCompactor implements AutoCloseable {
 
     /** A node that is only restarting would otherwise need a copy of each region. */
     private boolean keepsLogsForFollower() {
-        return engine.replicas().hasAmpleSpace() && hasAbsentFollower.getAsBoolean();
+        return engine.spaceGuard().hasAmpleSpace() && hasAbsentFollower.getAsBoolean();
     }
 
     /** Runs one round, and returns false if it must be repeated later. */
     private boolean compactLogs() {
-        if (engine.replicas().notWritableReason() != null
-                && !engine.replicas().isUsingReservedSpace()) {
+        if (engine.spaceGuard().notWritableReason() != null
+                && !engine.spaceGuard().isUsingReservedSpace()) {
             return false; // the flush might fill the disk
         }
         CompletableFuture<Boolean> round = host.compactLogs();

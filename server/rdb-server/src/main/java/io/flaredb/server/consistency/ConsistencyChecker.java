@@ -118,7 +118,7 @@ public final class ConsistencyChecker {
                             verdict.name().toLowerCase(Locale.ROOT)));
         }
         if (engine.regions().keySet().stream()
-                .allMatch(id -> engine.replicas().log(id).lastIndex() == 0)) {
+                .allMatch(id -> engine.raftLogs().log(id).lastIndex() == 0)) {
             verified.add(KeyRange.ALL, loop.scheduler().nanoTime()); // a new store has no data
         }
     }
@@ -150,7 +150,7 @@ public final class ConsistencyChecker {
             findings.put(replica.id(), new Finding(0, loop.scheduler().nanoTime(), report));
             if (!report.getRebuilding()) {
                 replica.dispute().decide(0, differing, false);
-            } else if (!engine.replicas().isInstalling(replica.id())) {
+            } else if (!engine.installStates().isInstalling(replica.id())) {
                 replica.dispute().suspect(differing); // it may still have the damaged data
             }
         } else if (!report.getRebuilding()
@@ -163,7 +163,7 @@ public final class ConsistencyChecker {
     private void resume(Region dispute) {
         KeyRange range = ByteStrings.toRange(dispute.getStartKey(), dispute.getEndKey());
         overlapping(range)
-                .filter(replica -> !engine.replicas().isInstalling(replica.id()))
+                .filter(replica -> !engine.installStates().isInstalling(replica.id()))
                 .forEach(replica -> replica.dispute().suspect(storeIds(dispute.getPeersList())));
     }
 
@@ -374,7 +374,7 @@ public final class ConsistencyChecker {
                                 : "its replica of region %s differs from %s, and no majority agrees%s, so the region"
                                         + " rejects writes and linearizable reads; start any stopped store, or compare with 'flaredb region check-consistency %1$s' and remove the wrong replicas")
                         .formatted(replica.id(), describe(differing), uncounted);
-        if (isMinority && !engine.replicas().hasAmpleSpace()) {
+        if (isMinority && !engine.spaceGuard().hasAmpleSpace()) {
             description += "; the store may need more free disk space for that";
         }
         Inconsistency report =

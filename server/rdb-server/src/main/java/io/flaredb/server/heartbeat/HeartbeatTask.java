@@ -174,7 +174,7 @@ public final class HeartbeatTask implements Runnable {
         this.fullDiskHandler =
                 new FullDiskHandler(
                         store.environment.scheduler(),
-                        store.engine.replicas().diskSpace(),
+                        store.engine.diskSpace(),
                         store.regions,
                         store.confChanges);
     }
@@ -194,8 +194,8 @@ public final class HeartbeatTask implements Runnable {
         startMaintenanceIfDue();
         // Compact only if that frees enough space, because lagging followers would then need a
         // snapshot.
-        if (store.engine.replicas().isUsingReservedSpace()
-                && store.engine.replicas().hasReclaimableLogSpace()) {
+        if (store.engine.spaceGuard().isUsingReservedSpace()
+                && store.engine.raftLogs().hasReclaimableSpace()) {
             store.regions.compactLogs();
         }
         List<StoreStatus> stores = reportStore().getStoresList();
@@ -324,11 +324,11 @@ public final class HeartbeatTask implements Runnable {
                                                 .putAllServiceUrls(store.services.ownUrls())
                                                 .setRegionCount(store.regions.all().size())
                                                 .setLogPosition(
-                                                        store.engine
-                                                                .replicas()
-                                                                .durableLogPosition())
+                                                        store.engine.raftLogs().durablePosition())
                                                 .setWritable(
-                                                        store.engine.replicas().notWritableReason()
+                                                        store.engine
+                                                                        .spaceGuard()
+                                                                        .notWritableReason()
                                                                 == null))
                                 .build());
         changed.forEach(
@@ -411,8 +411,7 @@ public final class HeartbeatTask implements Runnable {
      *     process
      */
     private void checkNotRolledBack(long reportedPosition) {
-        if (Long.compareUnsigned(store.engine.replicas().durableLogPosition(), reportedPosition)
-                < 0) {
+        if (Long.compareUnsigned(store.engine.raftLogs().durablePosition(), reportedPosition) < 0) {
             store.onFatal.accept(
                     PdException.rejected(
                             "store %s has lost writes that it acknowledged since it started: the machine"

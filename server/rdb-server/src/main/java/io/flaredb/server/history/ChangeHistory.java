@@ -6,8 +6,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyObserver;
 import io.flaredb.kv.apply.KvChange;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import java.util.List;
 import java.util.Objects;
@@ -37,7 +37,7 @@ public final class ChangeHistory implements ApplyObserver {
 
     private static final int CACHED_PAGE_EVENTS = 8_192;
 
-    private final ReplicaStorage storage;
+    private final StorageEngine engine;
     private final RegionId region;
     private final HistoryRetention retention;
     private final HistoryCache cache;
@@ -51,8 +51,8 @@ public final class ChangeHistory implements ApplyObserver {
     private boolean merging;
 
     /** Creates a history that is not recording. */
-    public ChangeHistory(ReplicaStorage storage, RegionId region, HistoryRetention retention) {
-        this.storage = storage;
+    public ChangeHistory(StorageEngine engine, RegionId region, HistoryRetention retention) {
+        this.engine = engine;
         this.region = region;
         this.retention = retention;
         this.cache = new HistoryCache(retention.cacheBudget());
@@ -82,7 +82,7 @@ public final class ChangeHistory implements ApplyObserver {
     }
 
     private void load(ApplyState state) {
-        StoredHistory loaded = new StoredHistory(storage, region, state.historyIndex());
+        StoredHistory loaded = new StoredHistory(engine, region, state.historyIndex());
         stored = loaded;
         cache.restartAt(loaded.end());
         retention.register(this);
@@ -96,17 +96,17 @@ public final class ChangeHistory implements ApplyObserver {
 
     @Override
     public void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) {
-        InheritedHistory inherited = new InheritedHistory(storage);
+        InheritedHistory inherited = new InheritedHistory(engine);
         inherited.add(region, childRange);
         var origin = new TrimSummary.Origin(region, Head.of(batch.applyState()).position());
-        batch.writeRegionState(inherited.replace(new StoredHistory(storage, child, 0), origin));
+        batch.writeRegionState(inherited.replace(new StoredHistory(engine, child, 0), origin));
     }
 
     @Override
     public void beforeMerge(StorageBatch batch, RegionId source) {
-        InheritedHistory inherited = new InheritedHistory(storage);
+        InheritedHistory inherited = new InheritedHistory(engine);
         for (RegionId each : List.of(region, source)) {
-            inherited.add(each, storage.applyState(each).bounds().range());
+            inherited.add(each, engine.applyState(each).bounds().range());
         }
         ApplyState merged = batch.applyState();
         Bytes end = merged.bounds().range().endExclusive();
@@ -115,7 +115,7 @@ public final class ChangeHistory implements ApplyObserver {
         }
         batch.writeRegionState(
                 inherited.replace(
-                        recording ? stored() : new StoredHistory(storage, region, 0),
+                        recording ? stored() : new StoredHistory(engine, region, 0),
                         TrimSummary.Origin.NONE));
         merging = true;
     }

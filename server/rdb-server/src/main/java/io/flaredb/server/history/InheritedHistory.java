@@ -4,7 +4,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
 import io.flaredb.server.history.TrimSummary.Gap;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.mutation.WriteSet;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -26,21 +26,21 @@ final class InheritedHistory {
 
     private record Timed(HistoryEvent event, long timeMillis) {}
 
-    private final ReplicaStorage storage;
+    private final StorageEngine engine;
     private final List<Timed> events = new ArrayList<>();
     private final List<Gap> gaps = new ArrayList<>();
 
-    InheritedHistory(ReplicaStorage storage) {
-        this.storage = storage;
+    InheritedHistory(StorageEngine engine) {
+        this.engine = engine;
     }
 
     /** Adds a region's changes of a range. The ranges must be disjoint. */
     void add(RegionId region, KeyRange range) {
         List<Gap> missing =
-                StoredHistory.readBackwards(storage, region, records -> addNewest(records, range));
+                StoredHistory.readBackwards(engine, region, records -> addNewest(records, range));
         // Read last, so that it covers the records that a concurrent trim has deleted.
         TrimSummary summary =
-                new StoredHistory(storage, region, storage.applyState(region).historyIndex())
+                new StoredHistory(engine, region, engine.applyState(region).historyIndex())
                         .summary();
         List<Gap> newestFirst =
                 Stream.concat(missing.stream(), summary.gapsIn(range))

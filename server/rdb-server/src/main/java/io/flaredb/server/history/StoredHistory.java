@@ -8,7 +8,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
@@ -49,7 +49,7 @@ final class StoredHistory {
     /** The end of the newest record. */
     private record Tail(HistoryPosition position, long offset) {}
 
-    private final ReplicaStorage storage;
+    private final StorageEngine engine;
     private final RegionId region;
     private final KeyRange keys;
     private final long generation;
@@ -65,11 +65,11 @@ final class StoredHistory {
     private long oldestMillis = Long.MIN_VALUE;
 
     /** Loads a history. If none is stored, it starts after {@code appliedIndex}. */
-    StoredHistory(ReplicaStorage storage, RegionId region, long appliedIndex) {
-        this.storage = storage;
+    StoredHistory(StorageEngine engine, RegionId region, long appliedIndex) {
+        this.engine = engine;
         this.region = region;
         this.keys = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
-        this.generation = storage.generation(region);
+        this.generation = engine.replicas().generation(region);
         Optional<TrimSummary> summary =
                 lastValue(new KeyRange(summaryKey(), summaryKey().next())).map(TrimSummary::decode);
         this.summaryStored = summary.isPresent();
@@ -101,8 +101,8 @@ final class StoredHistory {
     /** Returns whether the region was the source of a merge, or its data has been deleted. */
     boolean isObsolete() {
         // Read the phase first: a removal changes the generation before it resets the phase.
-        return storage.applyState(region).mergePhase() == MergePhase.MERGED
-                || storage.generation(region) != generation;
+        return engine.applyState(region).mergePhase() == MergePhase.MERGED
+                || engine.replicas().generation(region) != generation;
     }
 
     /** Returns the writes that append events. Call {@link #onCommitted} after their commit. */
@@ -136,10 +136,10 @@ final class StoredHistory {
 
     /** Passes the records of a region to a reader, the newest first. */
     static <T> T readBackwards(
-            ReplicaStorage storage, RegionId region, Function<Iterator<HistoryRecord>, T> reader) {
+            StorageEngine engine, RegionId region, Function<Iterator<HistoryRecord>, T> reader) {
         KeyRange all = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
         return scan(
-                storage,
+                engine,
                 new KeyRange(all.startInclusive().next(), all.endExclusive()),
                 true,
                 reader);
@@ -198,7 +198,9 @@ final class StoredHistory {
             throw new BlockedException(RejectionReason.RANGE_CHANGE); // the watcher retries
         }
         // Check last: a concurrent trim publishes its summary before it deletes records.
-        return hasGap(range, from) || storage.generation(region) != generation ? null : page;
+        return hasGap(range, from) || engine.replicas().generation(region) != generation
+                ? null
+                : page;
     }
 
     private static Iterator<HistoryEvent> eventsOf(Iterator<HistoryRecord> records) {
@@ -217,7 +219,7 @@ final class StoredHistory {
      * @return the size of the deleted records
      */
     long trim(long maxBytes, long beforeMillis) {
-        if (retired || storage.isInstalling(region)) {
+        if (retired || engine.installStates().isInstalling(region)) {
             return 0;
         }
         TrimSummary previous = trimmed;
@@ -238,7 +240,7 @@ final class StoredHistory {
                 return 0;
             }
             trimmed = next;
-            return storage.trimHistory(region, generation, writes)
+            return engine.history().trim(region, generation, writes)
                     ? next.endOffset() - previous.endOffset()
                     : 0;
         }
@@ -261,27 +263,28 @@ final class StoredHistory {
     }
 
     private <T> T scan(KeyRange range, Function<Iterator<HistoryRecord>, T> reader) {
-        return scan(storage, range, false, reader);
+        return scan(engine, range, false, reader);
     }
 
     private static <T> T scan(
-            ReplicaStorage storage,
+            StorageEngine engine,
             KeyRange range,
             boolean reverse,
             Function<Iterator<HistoryRecord>, T> reader) {
-        return storage.readHistory(
-                range,
-                reverse,
-                entries ->
-                        reader.apply(
-                                Iterators.transform(
-                                        entries.iterator(),
-                                        entry -> HistoryRecord.decode(entry.value()))));
+        return engine.history()
+                .read(
+                        range,
+                        reverse,
+                        entries ->
+                                reader.apply(
+                                        Iterators.transform(
+                                                entries.iterator(),
+                                                entry -> HistoryRecord.decode(entry.value()))));
     }
 
     private Optional<Bytes> lastValue(KeyRange range) {
-        return storage.readHistory(
-                range, true, entries -> entries.findFirst().map(entry -> entry.value()));
+        return engine.history()
+                .read(range, true, entries -> entries.findFirst().map(entry -> entry.value()));
     }
 
     private Bytes summaryKey() {

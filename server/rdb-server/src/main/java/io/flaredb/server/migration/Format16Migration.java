@@ -49,7 +49,7 @@ public final class Format16Migration {
         if (engine.format() != 16) {
             return;
         }
-        markLogs(engine, engine.replicas().diskSpace()::missingBytesFor);
+        markLogs(engine, engine.diskSpace()::missingBytesFor);
     }
 
     static void markLogs(StorageEngine engine, LongUnaryOperator missingBytesFor) {

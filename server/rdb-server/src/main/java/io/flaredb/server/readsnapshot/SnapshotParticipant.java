@@ -112,7 +112,7 @@ public final class SnapshotParticipant implements AutoCloseable {
         try {
             for (RegionPeer region : regions.get()) {
                 if (!region.pins().timestamps().isEmpty()) {
-                    region.pins().expire(engine.replicas().diskSpace().isLow());
+                    region.pins().expire(engine.diskSpace().isLow());
                 }
             }
             holds.values().removeIf(WriteHold::isObsolete);

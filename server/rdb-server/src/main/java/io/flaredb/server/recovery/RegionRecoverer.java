@@ -103,7 +103,7 @@ public final class RegionRecoverer {
                         .setAppliedIndex(applied.appliedIndex())
                         .setHighestVersion(
                                 UnsignedLongs.max(applied.highestVersion(), applied.versionBase()))
-                        .setInstalling(engine.replicas().isInstalling(replica.id()));
+                        .setInstalling(engine.installStates().isInstalling(replica.id()));
         state.setEndKey(descriptor.getEndKey());
         frozenSourceOf(applied).ifPresent(source -> state.setMergeSource(source.descriptor()));
         RaftPeer leader = replica.state().leader();

@@ -152,9 +152,9 @@ public final class PeerRegistry {
                     Region descriptor = RegionDescriptors.parse(id, stored);
                     Peer self = RegionDescriptors.peerOn(descriptor, storeId);
                     if (isUnflushedChild(id, descriptor)) {
-                        engine.replicas().discard(id); // the parent replays the split
+                        engine.destroyer().discard(id); // the parent replays the split
                     } else if (self == null
-                            || engine.replicas().isBeingDestroyed(id)
+                            || engine.installStates().isBeingDestroyed(id)
                             || engine.applyState(id).mergePhase() == MergePhase.MERGED) {
                         destroyData(newPeer(descriptor, Peer.getDefaultInstance()));
                     } else {
@@ -168,8 +168,8 @@ public final class PeerRegistry {
     private boolean isUnflushedChild(RegionId id, Region descriptor) {
         return descriptor.getEpoch().getVersion() > 1
                 && engine.appliedIndex(id) == 0
-                && !engine.replicas().isInstalling(id)
-                && engine.replicas().log(id).snapshot() != null;
+                && !engine.installStates().isInstalling(id)
+                && engine.raftLogs().log(id).snapshot() != null;
     }
 
     RegionPeer newPeer(Region descriptor, Peer self) {
@@ -280,9 +280,9 @@ public final class PeerRegistry {
                                 right.range().startInclusive().equals(end)
                                         && right.epochVersion() > 1
                                         && right.state().leader() == null
-                                        && !engine.replicas().isInstalling(right.id())
+                                        && !engine.installStates().isInstalling(right.id())
                                         && engine.appliedIndex(right.id()) > 0)
-                        .map(right -> engine.replicas().log(right.id()))
+                        .map(right -> engine.raftLogs().log(right.id()))
                         .anyMatch(entries -> entries.lastIndex() < entries.firstIndex());
     }
 
@@ -299,7 +299,7 @@ public final class PeerRegistry {
             RegionId id = new RegionId(descriptor.getId());
             loop.execute(replica.proposer()::announceCommit);
             Peer self =
-                    engine.replicas().hasTombstone(id)
+                    engine.installStates().hasTombstone(id)
                             ? null
                             : RegionDescriptors.peerOn(descriptor, storeId);
             new RaftLogEditor(engine, id)
@@ -318,7 +318,7 @@ public final class PeerRegistry {
             engine.replicas().flush(id, index); // the child's log cannot restore the inherited data
             FailPoint.SPLIT_FLUSHED.reached();
             if (self == null) {
-                engine.replicas().destroy(id, RegionDescriptors.rangeOf(descriptor));
+                engine.destroyer().destroy(id, RegionDescriptors.rangeOf(descriptor));
                 return;
             }
             RegionPeer child = newPeer(descriptor, self);
@@ -352,7 +352,7 @@ public final class PeerRegistry {
          */
         @Override
         public boolean needsLog() {
-            return hasLeaderlessChild(replica) && engine.replicas().hasAmpleSpace();
+            return hasLeaderlessChild(replica) && engine.spaceGuard().hasAmpleSpace();
         }
     }
 
@@ -469,7 +469,7 @@ public final class PeerRegistry {
     }
 
     private void destroyData(RegionPeer peer) {
-        engine.replicas().destroy(peer.id(), peer.range());
+        engine.destroyer().destroy(peer.id(), peer.range());
     }
 
     /**

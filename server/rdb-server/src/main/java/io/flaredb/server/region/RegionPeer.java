@@ -86,7 +86,7 @@ public final class RegionPeer {
         this.id = new RegionId(descriptor.getId());
         this.metadata = new ReplicaMetadata(engine, this, descriptor, onChange);
         this.self = self;
-        this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
+        this.history = new ChangeHistory(engine, id, historyRetention);
         this.stateMachine =
                 new KvStateMachine(
                         engine.replicas(), id, metadata.view().bounds(), history, sessionCache);
@@ -159,7 +159,7 @@ public final class RegionPeer {
 
     /** Returns whether the replica has data and takes part in its Raft group. */
     public boolean isRunning() {
-        return group != null && !removed && !engine.replicas().isInstalling(id);
+        return group != null && !removed && !engine.installStates().isInstalling(id);
     }
 
     /**
@@ -412,7 +412,7 @@ public final class RegionPeer {
      * @throws RegionException RegionNotFound
      */
     public void checkIsMember() {
-        if (metadata.isMembershipAssumed() || engine.replicas().log(id).lastIndex() == 0) {
+        if (metadata.isMembershipAssumed() || engine.raftLogs().log(id).lastIndex() == 0) {
             throw RegionErrors.regionNotFound(id.value());
         }
     }
@@ -444,7 +444,7 @@ public final class RegionPeer {
 
     /** Returns whether the log still has its first entry. */
     public boolean hasCompleteLog() {
-        return engine.replicas().log(id).firstIndex() == 1;
+        return engine.raftLogs().log(id).firstIndex() == 1;
     }
 
     /**
@@ -458,7 +458,7 @@ public final class RegionPeer {
      */
     public void checkDataUnchanged(long before, long epochVersion) {
         // Read this first: an install increments the count before it clears this flag.
-        boolean installing = engine.replicas().isInstalling(id);
+        boolean installing = engine.installStates().isInstalling(id);
         if (removed) {
             throw RegionErrors.regionNotFound(id.value());
         }

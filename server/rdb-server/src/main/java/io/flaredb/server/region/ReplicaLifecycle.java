@@ -282,7 +282,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
         // The estimate includes deleted data, so this check is conservative. A snapshot that does
         // not fit would be retried repeatedly and block other configuration changes.
         try {
-            engine.replicas().checkSpaceFor(neededBytes);
+            engine.spaceGuard().checkSpaceFor(neededBytes);
         } catch (NotWritableException e) {
             throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
         }
@@ -311,13 +311,14 @@ public final class ReplicaLifecycle implements AutoCloseable {
     }
 
     private RegionPeer storeMissing(RegionPeer created) {
-        if (regions.find(created.id()) != null || engine.replicas().hasTombstone(created.id())) {
+        if (regions.find(created.id()) != null
+                || engine.installStates().hasTombstone(created.id())) {
             throw new IllegalArgumentException(
                     "this store has or had a replica of region " + created.id());
         }
         discardSeed(created.id());
-        engine.replicas().log(created.id()).save(new HardState(RaftLogEditor.SEED_TERM, ""));
-        engine.replicas().requireSnapshot(created.id());
+        engine.raftLogs().log(created.id()).save(new HardState(RaftLogEditor.SEED_TERM, ""));
+        engine.installStates().requireSnapshot(created.id());
         engine.putRegion(created.id(), created.descriptor().toByteArray());
         return created;
     }
@@ -462,9 +463,9 @@ public final class ReplicaLifecycle implements AutoCloseable {
                     // It has applied more entries while it stopped.
                     checkCanRebuild(damaged, sources);
                     if (tryQuarantine(damaged)) {
-                        engine.replicas().requireSnapshot(damaged.id());
+                        engine.installStates().requireSnapshot(damaged.id());
                     } else {
-                        engine.replicas()
+                        engine.installer()
                                 .deleteDataAndRequireSnapshot(damaged.id(), damaged.range());
                     }
                 });
@@ -485,7 +486,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
     /** Returns false if the copy has failed, usually for lack of disk space. */
     private boolean tryQuarantine(RegionPeer damaged) {
         try {
-            Path copy = engine.replicas().quarantine(damaged.id(), damaged.range(), () -> closed);
+            Path copy = engine.exporter().quarantine(damaged.id(), damaged.range(), () -> closed);
             log.warn(
                     "region {}: saved the differing data in {}; delete it after the analysis",
                     damaged.id(),
@@ -564,15 +565,15 @@ public final class ReplicaLifecycle implements AutoCloseable {
                         .anyMatch(left -> {
                             long generation = engine.replicas().generation(left.id());
                             return left.mergePhase() == MergePhase.PREPARED
-                                    || engine.replicas().isInstalling(left.id())
+                                    || engine.installStates().isInstalling(left.id())
                                     || generation != engine.replicas().generation(left.id());
                         });
     }
 
     /** A crash during a split can leave a seeded log without a descriptor. */
     private void discardSeed(RegionId id) {
-        if (engine.replicas().log(id).snapshot() != null) {
-            engine.replicas().discard(id);
+        if (engine.raftLogs().log(id).snapshot() != null) {
+            engine.destroyer().discard(id);
         }
     }
 
@@ -580,7 +581,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
     private void stopAndRun(RegionPeer replica, Runnable edit) {
         replica.remove();
         try {
-            if (engine.replicas().isInstalling(replica.id())) {
+            if (engine.installStates().isInstalling(replica.id())) {
                 throw new ChangeRejectedException("the replica has an incomplete snapshot", null);
             }
             edit.run();

@@ -27,12 +27,12 @@ public final class ReplicaSpace {
      *     reason; StoreNotWritable, if too many followers have full disks
      */
     public void checkSpaceForData() {
-        if (engine.replicas().diskSpace().isLow() && !successorsWithDiskSpace().isEmpty()) {
+        if (engine.diskSpace().isLow() && !successorsWithDiskSpace().isEmpty()) {
             throw RegionErrors.serverIsBusy(
                     RejectionReason.NOT_WRITABLE,
                     "disk full; leadership is moving to another store");
         }
-        engine.replicas().checkWritable();
+        engine.spaceGuard().checkWritable();
         // An entry that cannot commit would block the deletes that follow it in the log.
         if (lacksQuorumWithDiskSpace()) {
             throw RegionErrors.storeNotWritable(
@@ -45,7 +45,7 @@ public final class ReplicaSpace {
      * reserved space.
      */
     public boolean hasSpaceFor(RaftCommand command) {
-        DiskSpaceMonitor space = engine.replicas().diskSpace();
+        DiskSpaceMonitor space = engine.diskSpace();
         return !space.isLow() || space.tryUseReserve(RaftCommandCodec.sizeOf(command));
     }
 

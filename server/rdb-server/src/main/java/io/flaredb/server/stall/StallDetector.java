@@ -65,8 +65,7 @@ public final class StallDetector implements AutoCloseable {
         this.timer = transfers.loop;
         this.transfers = transfers;
         this.disk =
-                StallProbe.ofDisk(
-                        () -> engine.replicas().logBusyNanos(), timer.scheduler()::nanoTime);
+                StallProbe.ofDisk(() -> engine.raftLogs().busyNanos(), timer.scheduler()::nanoTime);
     }
 
     /**

@@ -58,7 +58,7 @@ final class WatchPageReader {
         return HistoryPosition.afterEntry(
                 Math.max(
                                 engine.appliedIndex(peer.id()),
-                                engine.replicas().log(peer.id()).lastIndex())
+                                engine.raftLogs().log(peer.id()).lastIndex())
                         + engine.applyState(peer.id()).historyOffset());
     }
 

@@ -142,7 +142,7 @@ class RegionStateMachineTest {
         long newest = index + 1;
         for (long i = 1; i <= newest; i++) {
             byte[] bytes = RaftCommandCodec.encode(new RaftCommand.ComputeHash(i));
-            engine.replicas().log(REGION).append(i, List.of(new RaftLog.Entry(bytes, false)));
+            engine.raftLogs().log(REGION).append(i, List.of(new RaftLog.Entry(bytes, false)));
         }
         machine = machine();
 

@@ -154,7 +154,7 @@ abstract class SplitAndMergeFixture {
                         .snapshot()
                         .exceptionally(_ -> null)
                         .join();
-                return stores.node(store).engine().replicas().log(new RegionId(region)).firstIndex()
+                return stores.node(store).engine().raftLogs().log(new RegionId(region)).firstIndex()
                         > index + 1;
             });
         }
@@ -178,7 +178,7 @@ abstract class SplitAndMergeFixture {
                                                 .map(store ->
                                                         stores.node(store)
                                                                 .engine()
-                                                                .replicas()
+                                                                .exporter()
                                                                 .checksum(
                                                                         new RegionId(region),
                                                                         range,

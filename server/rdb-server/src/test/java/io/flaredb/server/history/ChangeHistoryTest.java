@@ -50,7 +50,7 @@ class ChangeHistoryTest {
         retention =
                 new HistoryRetention(
                         TaskScheduler.SYSTEM,
-                        engine.replicas().diskSpace(),
+                        engine.diskSpace(),
                         MAX_BYTES,
                         Duration.ofHours(1),
                         () -> 0,
@@ -71,7 +71,7 @@ class ChangeHistoryTest {
 
         Replica(long id) {
             region = new RegionId(id);
-            history = new ChangeHistory(engine.replicas(), region, retention);
+            history = new ChangeHistory(engine, region, retention);
             history.restartAt(engine.applyState(region));
             put(0);
         }
@@ -241,7 +241,7 @@ class ChangeHistoryTest {
         retention.close();
         Replica destroyed = new Replica(1);
         destroyed.put(1, "a", "b");
-        engine.replicas().destroy(destroyed.region, KeyRange.ALL);
+        engine.destroyer().destroy(destroyed.region, KeyRange.ALL);
         List<HistoryEvent> events = new Replica(1).put(1, "c");
 
         assertThat(destroyed.read(KeyRange.ALL, START)).isNull();

@@ -21,7 +21,7 @@ class LeaderlessReplayTest {
             RegionPeer leader = stores.awaitStableLeader();
             long survivor = leader.self().getStoreId();
             leader.propose(new RaftCommand.ComputeHash(1)).join();
-            RaftLog log = stores.node(survivor).engine().replicas().log(leader.id());
+            RaftLog log = stores.node(survivor).engine().raftLogs().log(leader.id());
             log.save(new CommitPosition(log.lastIndex(), leader.term(), 0));
             List.of(survivor, 3 - survivor).forEach(stores::stop);
 

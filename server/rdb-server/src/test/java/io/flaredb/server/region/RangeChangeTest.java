@@ -298,7 +298,7 @@ class RangeChangeTest {
         stores.stop(3);
         RegionBounds next = shrink();
         long index = node.engine().appliedIndex(region.id());
-        while (node.engine().replicas().log(region.id()).firstIndex() <= index) {
+        while (node.engine().raftLogs().log(region.id()).firstIndex() <= index) {
             put("k");
             RaftGroups.compactLog(region);
         }

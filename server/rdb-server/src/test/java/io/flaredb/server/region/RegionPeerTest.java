@@ -63,7 +63,7 @@ class RegionPeerTest {
                         new StoreClocks(ServerEnvironment.DEFAULT, new ClusterVersion(_ -> {})),
                         new HistoryRetention(
                                 TaskScheduler.SYSTEM,
-                                engine.replicas().diskSpace(),
+                                engine.diskSpace(),
                                 1,
                                 Duration.ofHours(1),
                                 () -> 0,

@@ -472,7 +472,7 @@ class WatchHandlerTest {
         start(LIMITS);
         RecordingWatch live = watch(all());
         WatchPosition position = live.established();
-        long logEnd = node.engine().replicas().log(region(node).id()).lastIndex() + 1;
+        long logEnd = node.engine().raftLogs().log(region(node).id()).lastIndex() + 1;
         for (long index : new long[] {0, logEnd + 1, -1}) {
             var request = all().setPosition(position.toBuilder().setLogIndex(index));
             assertThat(watch(request).next().getHistoryLost()).isTrue();
@@ -562,7 +562,7 @@ class WatchHandlerTest {
         start(LIMITS);
         write(node, put("a"));
 
-        long entries = node.engine().replicas().readHistory(KeyRange.ALL, false, Stream::count);
+        long entries = node.engine().history().read(KeyRange.ALL, false, Stream::count);
         assertThat(entries).isZero();
     }
 

@@ -279,7 +279,7 @@ public final class RaftRpcTarget extends RpcTarget {
 
         Follower(Path dataDirectory) {
             engine = StorageEngine.open(dataDirectory, STORAGE);
-            log = engine.replicas().log(REGION);
+            log = engine.raftLogs().log(REGION);
             RaftOptions options =
                     new RaftOptions(
                             CLUSTER_ID,

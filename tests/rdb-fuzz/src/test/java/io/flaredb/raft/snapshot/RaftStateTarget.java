@@ -45,7 +45,7 @@ public final class RaftStateTarget implements FuzzTarget {
 
     public RaftStateTarget(Path directory) {
         engine = StorageEngine.open(directory, STORAGE);
-        log = engine.replicas().log(new RegionId(1));
+        log = engine.raftLogs().log(new RegionId(1));
     }
 
     @Override

@@ -191,7 +191,7 @@ class NodeRestartIT {
     private static long logPosition(Path node) {
         try (StorageEngine engine =
                 StorageEngine.open(node.resolve("store"), PdNode.STORAGE, ProcessRole.STORE)) {
-            return engine.replicas().durableLogPosition();
+            return engine.raftLogs().durablePosition();
         }
     }
 

@@ -77,7 +77,7 @@ final class RecordSamples {
 
     private RecordSamples(StorageEngine engine, HistoryRetention retention) {
         this.engine = engine;
-        this.history = new ChangeHistory(engine.replicas(), REGION, retention);
+        this.history = new ChangeHistory(engine, REGION, retention);
         this.machine =
                 new KvStateMachine(
                         engine.replicas(),
@@ -93,7 +93,7 @@ final class RecordSamples {
                 HistoryRetention retention =
                         new HistoryRetention(
                                 environment.scheduler(),
-                                engine.replicas().diskSpace(),
+                                engine.diskSpace(),
                                 1 << 20,
                                 Duration.ofHours(1),
                                 () -> NOW_MILLIS,
@@ -117,7 +117,7 @@ final class RecordSamples {
     private void writeMetadata() {
         engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, new UUID(1, 2), 3, 4));
         engine.putRegion(REGION, VALUE.toByteArray());
-        RaftLog log = engine.replicas().log(REGION);
+        RaftLog log = engine.raftLogs().log(REGION);
         var entry = new RaftLog.Entry(VALUE.toByteArray(), true);
         log.append(1, List.of(entry, entry));
         log.truncatePrefix(2);

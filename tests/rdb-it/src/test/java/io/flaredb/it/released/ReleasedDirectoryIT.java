@@ -87,15 +87,13 @@ class ReleasedDirectoryIT {
     void repeatedMigrationWritesNothingAgain() throws IOException {
         unpack(16, 1);
         try (StorageEngine store = open(node(1).resolve("store"))) {
-            long before = store.replicas().durableLogPosition();
+            long before = store.raftLogs().durablePosition();
             Format16Migration.run(store);
-            long migrated = store.replicas().durableLogPosition();
+            long migrated = store.raftLogs().durablePosition();
 
             Format16Migration.run(store);
 
-            assertThat(store.replicas().durableLogPosition())
-                    .isEqualTo(migrated)
-                    .isNotEqualTo(before);
+            assertThat(store.raftLogs().durablePosition()).isEqualTo(migrated).isNotEqualTo(before);
         }
     }
 

@@ -115,7 +115,7 @@ record Convergence(SimulatedCluster cluster) {
             long ownedKeys = 0;
             for (RegionPeer replica : store.replicas()) {
                 RegionChecksum own =
-                        engine.replicas()
+                        engine.exporter()
                                 .checksum(
                                         replica.id(),
                                         replica.range(),

@@ -377,7 +377,12 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     put("a");
                     RegionPeer leader = leaderOf("a");
                     List<SimulatedStore> followers = followersOf(leader);
-                    followers.getFirst().node().engine().replicas().requireSnapshot(leader.id());
+                    followers
+                            .getFirst()
+                            .node()
+                            .engine()
+                            .installStates()
+                            .requireSnapshot(leader.id());
                     followers.getFirst().crash(FOREVER);
                     cluster.world.run(SECOND);
                     // Without a leader, the replica can export only at an existing snapshot index.
@@ -573,7 +578,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     RegionPeer leader = leaderOf("a");
                     List<SimulatedStore> followers = followersOf(leader);
                     SimulatedStore empty = followers.getFirst();
-                    empty.node().engine().replicas().requireSnapshot(leader.id());
+                    empty.node().engine().installStates().requireSnapshot(leader.id());
                     empty.crash(FOREVER);
                     damage(followers.getLast(), "a");
                     awaitDispute("a");
@@ -602,7 +607,7 @@ class SimulatedDisputesTest extends SimulatedScenario {
                     damage(damaged, "a");
                     awaitDispute("a");
 
-                    damaged.node().engine().replicas().requireSnapshot(leader.id());
+                    damaged.node().engine().installStates().requireSnapshot(leader.id());
                     damaged.crash(SECOND);
 
                     runUntil(() ->

@@ -88,7 +88,7 @@ public final class SimulatedStore {
                         directory,
                         options,
                         failure -> world.fail(process.host() + " stopped", failure));
-        if (!node.engine().replicas().hasAmpleSpace()) {
+        if (!node.engine().spaceGuard().hasAmpleSpace()) {
             world.fail("a repeatable run needs more free space in " + directory);
         }
         node.controlLoop().observe(this::onTransition);

@@ -153,7 +153,7 @@ final class JRaftDriver implements RaftDriver {
     @Override
     public void whileApplyStalls(long store, Runnable action) {
         JRaftGroup<Long> group = Objects.requireNonNull(groups.get(store));
-        long index = engine(store).replicas().log(REGION).lastIndex() + 1;
+        long index = engine(store).raftLogs().log(REGION).lastIndex() + 1;
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
         ((RecordingMachine) group.machine()).resumed = resumed;
         try {

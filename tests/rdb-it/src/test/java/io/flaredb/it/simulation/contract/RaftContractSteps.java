@@ -76,7 +76,7 @@ abstract class RaftContractSteps {
     }
 
     RaftLog log(long store) {
-        return driver.engine(store).replicas().log(RaftDriver.REGION);
+        return driver.engine(store).raftLogs().log(RaftDriver.REGION);
     }
 
     long storedTerm(long store) {

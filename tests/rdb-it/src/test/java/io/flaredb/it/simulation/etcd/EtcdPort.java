@@ -114,8 +114,7 @@ final class EtcdPort {
                                         terminator.hasLostQuorum()
                                                 || cluster.world.chance(falseOutageShare)));
         var snapshots =
-                new EtcdSnapshotSender(
-                        keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
+                new EtcdSnapshotSender(keySpace, node.engine(), AccessControl.DISABLED.audit());
         var mover = new EtcdLeaderMover(node, keySpace, AccessControl.DISABLED.audit());
         Stream.of(
                         new EtcdKvService(

@@ -207,6 +207,6 @@ final class FaultInjector {
     }
 
     private RaftLog logOf(RegionPeer replica) {
-        return cluster.storeOf(replica).node().engine().replicas().log(replica.id());
+        return cluster.storeOf(replica).node().engine().raftLogs().log(replica.id());
     }
 }

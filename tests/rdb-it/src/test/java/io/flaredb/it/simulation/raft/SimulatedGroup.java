@@ -75,7 +75,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                 new StoredReplica(
                         region,
                         self,
-                        host.engine.replicas().log(region),
+                        host.engine.raftLogs().log(region),
                         host.engine,
                         machine,
                         !initial.voters().isEmpty());

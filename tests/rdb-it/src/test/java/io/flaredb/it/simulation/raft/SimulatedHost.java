@@ -78,7 +78,7 @@ public final class SimulatedHost implements RaftHost {
         if (groups.put(region, group) != null) {
             throw new IllegalStateException("region " + region + " is already running");
         }
-        if (engine.replicas().isInstalling(region)) {
+        if (engine.installStates().isInstalling(region)) {
             group.snapshots.recover();
         } else {
             group.start();

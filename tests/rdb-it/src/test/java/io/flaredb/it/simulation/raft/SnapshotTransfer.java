@@ -9,7 +9,6 @@ import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
-import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.time.Duration;
@@ -33,7 +32,6 @@ final class SnapshotTransfer {
     private record Export(RaftRecord position, SnapshotFiles files, byte[] metadata) {}
 
     private final SimulatedGroup<?> group;
-    private final ReplicaStorage storage;
     private final World world;
     private boolean saving;
     private boolean fetching;
@@ -41,7 +39,6 @@ final class SnapshotTransfer {
 
     SnapshotTransfer(SimulatedGroup<?> group) {
         this.group = group;
-        this.storage = group.host.engine.replicas();
         this.world = group.process.world();
     }
 
@@ -69,9 +66,16 @@ final class SnapshotTransfer {
                 .thenAcceptAsync(
                         position -> {
                             if (group.isRunning() && position.index() > 0) {
-                                storage.flush(
-                                        group.region(),
-                                        storage.applyState(group.region()).appliedIndex());
+                                group.host
+                                        .engine
+                                        .replicas()
+                                        .flush(
+                                                group.region(),
+                                                group.host
+                                                        .engine
+                                                        .replicas()
+                                                        .applyState(group.region())
+                                                        .appliedIndex());
                                 group.log.compact(position);
                             }
                         },
@@ -98,14 +102,20 @@ final class SnapshotTransfer {
             if (!group.isRunning()
                     || group.applier.machine.differingStoreIds().stream()
                             .anyMatch(id -> id != recoveringStoreId)
-                    || storage.isInstalling(group.region())
+                    || group.host.engine.installStates().isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");
             }
             StateMachine<?> machine = group.applier.machine;
             SnapshotFiles files =
-                    storage.export(
-                            group.region(), machine.range(), world.newDirectory(), () -> false);
+                    group.host
+                            .engine
+                            .exporter()
+                            .export(
+                                    group.region(),
+                                    machine.range(),
+                                    world.newDirectory(),
+                                    () -> false);
             return new Export(
                     group.log.snapshot(),
                     isChecked ? files : files.asUnchecked(),
@@ -211,7 +221,10 @@ final class SnapshotTransfer {
             return;
         }
         if (export == null
-                || storage.applyState(group.region())
+                || group.host
+                        .engine
+                        .replicas()
+                        .applyState(group.region())
                         .bounds()
                         .isNewerThan(export.files().applyState().bounds())) {
             group.process.after(SECOND / 4, this::recover);
@@ -230,13 +243,16 @@ final class SnapshotTransfer {
                 "installs a snapshot at index %d with data up to %d, version %d"
                         .formatted(
                                 position.index(), state.appliedIndex(), state.bounds().version()));
-        storage.install(
-                group.region(),
-                before,
-                export.files(),
-                position.index(),
-                position.encodeSnapshot(),
-                () -> machine.onSnapshotInstalled(export.metadata()));
+        group.host
+                .engine
+                .installer()
+                .install(
+                        group.region(),
+                        before,
+                        export.files(),
+                        position.index(),
+                        position.encodeSnapshot(),
+                        () -> machine.onSnapshotInstalled(export.metadata()));
         group.log.continueAfter(position);
         world.reached("snapshot installed");
         if (state.appliedIndex() > position.index()) {
