@@ -19,6 +19,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.driver.RouteLookup;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.kv.RegionError;
@@ -78,7 +79,7 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return fromMemory(
-                deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
+                deadline, () -> new TimestampRange(driver.timestamps().allocate(count), count));
     }
 
     @Override
@@ -101,7 +102,8 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
         return fromMemory(
-                deadline, () -> driver.stores().stream().map(ClusterInfoMapper::store).toList());
+                deadline,
+                () -> driver.registry().stores().stream().map(ClusterInfoMapper::store).toList());
     }
 
     @Override
@@ -109,7 +111,7 @@ final class EmbeddedBackend implements Backend {
         return fromMemory(
                 deadline,
                 () ->
-                        driver.scanRegions(KeyRange.ALL, PlacementDriver.MAX_SCAN_REGIONS).stream()
+                        driver.routes().scan(KeyRange.ALL, RouteLookup.MAX_SCAN_REGIONS).stream()
                                 .map(ClusterInfoMapper::region)
                                 .toList());
     }

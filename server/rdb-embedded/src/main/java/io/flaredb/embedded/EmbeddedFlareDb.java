@@ -99,7 +99,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     private Backend openStore(
             Path dataDir, EmbeddedOptions options, PdNode pd, FatalErrorLatch fatal, Timer timer) {
         PlacementDriver driver = pd.leader();
-        if (!DataDirectory.isDataDirectory(dataDir) && !driver.stores().isEmpty()) {
+        if (!DataDirectory.isDataDirectory(dataDir) && !driver.registry().stores().isEmpty()) {
             // A new store would be empty, and would stay registered with the placement driver
             // permanently.
             throw new RequestRejectedException(

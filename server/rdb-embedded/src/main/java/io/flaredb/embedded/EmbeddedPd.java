@@ -50,12 +50,16 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
                     case "ListMembers" ->
                             ListMembersResponse.newBuilder().addMembers(onlyMember()).build();
                     case "ListEvents" ->
-                            ListEventsResponse.newBuilder().addAllEvents(driver.events()).build();
+                            ListEventsResponse.newBuilder()
+                                    .addAllEvents(driver.events().list())
+                                    .build();
                     case "GetActivity" ->
                             GetActivityResponse.newBuilder()
                                     .addAllSamples(
-                                            driver.activity(
-                                                    ((GetActivityRequest) request).getAfterMs()))
+                                            driver.activity()
+                                                    .samplesAfter(
+                                                            ((GetActivityRequest) request)
+                                                                    .getAfterMs()))
                                     .build();
                     default -> throw requiresCluster("has one replica per region");
                 };
@@ -91,7 +95,7 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
     private <Q, R> R commit(MethodDescriptor<Q, R> method, Q request) {
         if (request instanceof AdvanceTsoRequest advance) {
-            return (R) driver.advanceTso(advance);
+            return (R) driver.timestamps().advance(advance);
         } else if (request instanceof RecordBackupRequest backup) {
             return (R) driver.recordBackup(backup.getClusterId());
         } else if (request instanceof CreateTokenRequest token) {
@@ -103,7 +107,7 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
             if (!setting.hasProtectPrefix() && !setting.hasUnprotectPrefix()) {
                 throw requiresCluster("neither splits nor merges by itself");
             }
-            driver.setRegionSetting(setting);
+            driver.splits().set(setting);
         } else if (AuthGrpc.SERVICE_NAME.equals(method.getServiceName())) {
             long requestId = PolicyAdmin.longField(method, "request_id").applyAsLong(request);
             driver.policyAdmin().change((Message) request, requestId, "");

@@ -35,31 +35,31 @@ final class InProcessPdClient implements PdClient {
 
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
-        return call(() -> driver.registerStore(request));
+        return call(() -> driver.registry().register(request));
     }
 
     @Override
     public BootstrapResponse bootstrap(BootstrapRequest request) {
-        return call(() -> driver.bootstrap(request));
+        return call(() -> driver.registry().bootstrap(request));
     }
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
-        StoreHeartbeatResponse response = call(() -> driver.storeHeartbeat(request));
-        driver.recordEvents(); // An embedded placement driver has no event thread.
+        StoreHeartbeatResponse response = call(() -> driver.storeHeartbeats().process(request));
+        driver.events().record(); // An embedded placement driver has no event thread.
         return response;
     }
 
     @Override
     public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
-        return call(() -> driver.regionHeartbeats(requests));
+        return call(() -> driver.regionHeartbeats().processAll(requests));
     }
 
     @Override
     public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
         return call(() -> {
             try {
-                return driver.allocateSplit(request);
+                return driver.splits().allocate(request);
             } catch (PlacementDriverException.InvalidRequest e) {
                 throw new IllegalArgumentException(e.getMessage(), e);
             }
@@ -73,12 +73,12 @@ final class InProcessPdClient implements PdClient {
 
     @Override
     public List<StoreStatus> stores(long clusterId) {
-        return call(driver::stores);
+        return call(driver.registry()::stores);
     }
 
     @Override
     public Optional<Region> region(long clusterId, Bytes key) {
-        return call(() -> driver.route(key).map(RegionRoute::getRegion));
+        return call(() -> driver.routes().route(key).map(RegionRoute::getRegion));
     }
 
     private static <R> R call(Supplier<R> request) {

@@ -112,7 +112,7 @@ class RecoverPdCommandTest {
         PlacementDriver old = oldPd.node().leader(); // No store learns the next three values.
         long timestamp = db.tso().next();
         long peerId = old.allocatePeerId();
-        long storeId = old.registerStore(newStore()).getStoreId();
+        long storeId = old.registry().register(newStore()).getStoreId();
         close(oldPd);
         store = listen(store.address(), InProcessDaemon.DEADLINE);
         CompletableFuture<Void> joined =
@@ -125,7 +125,7 @@ class RecoverPdCommandTest {
 
         assertThat(db.tso().next()).isGreaterThan(timestamp);
         assertThat(newPd.node().leader().allocatePeerId()).isGreaterThan(peerId);
-        assertThat(newPd.node().leader().registerStore(newStore()).getStoreId())
+        assertThat(newPd.node().leader().registry().register(newStore()).getStoreId())
                 .isGreaterThan(storeId);
         assertThat(db.cas().put(KEY, KEY)).isEqualTo(version + 1);
         assertThat(fatal).isEmpty();
@@ -232,7 +232,7 @@ class RecoverPdCommandTest {
 
     @Test
     void keepsTheBanOfARegionRecovery() throws Exception {
-        oldPd.node().leader().registerStore(newStore());
+        oldPd.node().leader().registry().register(newStore());
         close(oldPd); // A new leader does not report store 2 as up.
         oldPd = startOldPd(oldPd.address());
         assertThat(

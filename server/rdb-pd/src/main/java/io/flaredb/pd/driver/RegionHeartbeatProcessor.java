@@ -1,10 +1,12 @@
 package io.flaredb.pd.driver;
 
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.activity.ActivityTracker;
 import io.flaredb.pd.execution.StepCoordinator;
 import io.flaredb.pd.heartbeat.RegionStatsCache;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.proto.limit.HeartbeatLimits;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
@@ -17,7 +19,9 @@ import java.util.List;
  * Processes a store's region heartbeats, with one commit for all of their new leaders and peers.
  * Thread-safe.
  */
-final class RegionHeartbeatProcessor {
+public final class RegionHeartbeatProcessor {
+    private final ClusterId clusterId;
+    private final StoreEventLog storeEvents;
     private final MetadataStore metadata;
     private final RouteUpdater routes;
     private final RouteDisputes disputes;
@@ -26,12 +30,16 @@ final class RegionHeartbeatProcessor {
     private final StepCoordinator steps;
 
     RegionHeartbeatProcessor(
+            ClusterId clusterId,
+            StoreEventLog storeEvents,
             MetadataStore metadata,
             RouteUpdater routes,
             RouteDisputes disputes,
             RegionStatsCache stats,
             ActivityTracker activity,
             StepCoordinator steps) {
+        this.clusterId = clusterId;
+        this.storeEvents = storeEvents;
         this.metadata = metadata;
         this.routes = routes;
         this.disputes = disputes;
@@ -41,10 +49,54 @@ final class RegionHeartbeatProcessor {
     }
 
     /**
+     * Records a heartbeat from a region's leader. Information from a stale term or epoch is
+     * ignored. {@link RouteDisputes} describes the exception.
+     *
+     * @return the next instruction of the region's scheduler step, if it has one
+     */
+    public RegionHeartbeatResponse process(RegionHeartbeatRequest request) {
+        return storeEvents.handleHeartbeat(
+                request.getLeader().getStoreId(),
+                request.getIncarnation(),
+                request.getRegion().getId(),
+                () -> accept(List.of(request)).getFirst());
+    }
+
+    /**
+     * Records several heartbeats. An invalid one gets a response with a rejection, and does not
+     * affect the others.
+     */
+    public List<RegionHeartbeatResponse> processAll(List<RegionHeartbeatRequest> requests) {
+        RequestLimits.checkAtMost(
+                "the number of heartbeats", requests.size(), HeartbeatLimits.MAX_BATCH_REGIONS);
+        try {
+            return accept(requests);
+        } catch (PlacementDriverException.InvalidRequest e) {
+            return requests.stream().map(this::acceptOrReject).toList();
+        }
+    }
+
+    private RegionHeartbeatResponse acceptOrReject(RegionHeartbeatRequest request) {
+        try {
+            return process(request);
+        } catch (PlacementDriverException.InvalidRequest e) {
+            return RegionHeartbeatResponse.newBuilder()
+                    .setRejection(String.valueOf(e.getMessage()))
+                    .build();
+        }
+    }
+
+    /**
      * Returns a response for each heartbeat, or throws if one is invalid. In that case no step has
      * advanced.
      */
-    List<RegionHeartbeatResponse> process(List<RegionHeartbeatRequest> heartbeats) {
+    private List<RegionHeartbeatResponse> accept(List<RegionHeartbeatRequest> heartbeats) {
+        for (RegionHeartbeatRequest heartbeat : heartbeats) {
+            clusterId.require(heartbeat.getClusterId());
+            StoreChecks.requireIncarnation(
+                    metadata.current().requireStore(heartbeat.getLeader().getStoreId()),
+                    heartbeat.getIncarnation());
+        }
         heartbeats.forEach(RequestLimits::check);
         heartbeats.forEach(heartbeat -> routes.report(heartbeat.getRegion()));
         ClusterState after = metadata.change(state -> decide(state, heartbeats));

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  * Keeps the settings for splits and merges, and admits each split. Thread-safe; changes block until
  * they are committed.
  */
-final class SplitPolicy {
+public final class SplitPolicy {
     /** Each replica costs a thread. Beyond this number, regions grow instead. */
     private static final int MAX_REPLICAS_PER_STORE = 1_024;
 
@@ -49,6 +49,7 @@ final class SplitPolicy {
     private static final int MAX_ADMITTED = 1_024;
     private static final long SPLIT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
+    private final ClusterId clusterId;
     private final MetadataStore metadata;
     private final StoreMonitor stores;
     private final LongPredicate isUnchanging;
@@ -61,10 +62,12 @@ final class SplitPolicy {
     private final Map<AdmittedSplit, Long> admitted = new LinkedHashMap<>();
 
     SplitPolicy(
+            ClusterId clusterId,
             MetadataStore metadata,
             StoreMonitor stores,
             LongPredicate isUnchanging,
             PdOptions options) {
+        this.clusterId = clusterId;
         this.isUnchanging = isUnchanging;
         this.metadata = metadata;
         this.stores = stores;
@@ -93,7 +96,9 @@ final class SplitPolicy {
                         .contains(SchedulerKind.SPLIT.label());
     }
 
-    void set(SetRegionSettingRequest request) {
+    /** Changes one of the settings for splits and merges. */
+    public void set(SetRegionSettingRequest request) {
+        clusterId.require(request.getClusterId());
         metadata.changeConfig(state ->
                 state.config().toBuilder().setRegionSettings(changedSettings(state, request)));
     }
@@ -191,7 +196,8 @@ final class SplitPolicy {
     }
 
     /** Implements AllocateSplit of pdpb.proto. */
-    AllocateSplitResponse allocate(AllocateSplitRequest request) {
+    public AllocateSplitResponse allocate(AllocateSplitRequest request) {
+        clusterId.require(request.getClusterId());
         Region parent = request.getRegion();
         Bytes key = bytes(request.getSplitKey());
         AllocateSplitResponse.Builder child = AllocateSplitResponse.newBuilder();

@@ -96,7 +96,7 @@ final class MemberMaintainer {
             return false;
         }
         Map<String, StoreStatus> stores = new HashMap<>();
-        term.driver().stores().stream()
+        term.driver().registry().stores().stream()
                 .filter(StoreStatus::getPdCandidate)
                 .filter(store -> !store.getStore().getAddress().isEmpty())
                 .forEach(store -> stores.put(store.getStore().getAddress(), store));

@@ -86,7 +86,7 @@ public final class MembershipManager implements AutoCloseable {
             try {
                 LeaderTerm term = node.currentTerm();
                 if (term != null) {
-                    term.driver().recordEvents();
+                    term.driver().events().record();
                 }
             } catch (RuntimeException e) {
                 if (!closed && warnings.isDue()) {

@@ -88,7 +88,7 @@ public final class GenerationMonitor implements AutoCloseable {
         LeaderTerm term = node.currentTerm();
         if (term != null) {
             return parse(
-                    term.driver().stores().stream()
+                    term.driver().registry().stores().stream()
                             .filter(store -> store.getState() != StoreState.STORE_STATE_UP)
                             .map(store -> store.getStore().getAddress()));
         }

@@ -147,7 +147,7 @@ final class PlacementDriverService implements BindableService {
         service.blockingOnLeader(
                 getRecoverRegionsMethod(),
                 recoveries,
-                (driver, call) -> driver.recoverRegions(call.request()));
+                (driver, call) -> driver.recovery().recover(call.request()));
 
         service.view(getGetRegionMethod(), PlacementDriverService::getRegion);
         service.view(getScanRegionsMethod(), PlacementDriverService::scanRegions);
@@ -156,7 +156,7 @@ final class PlacementDriverService implements BindableService {
                 getGetStoreMethod(),
                 (driver, request) ->
                         GetStoreResponse.newBuilder()
-                                .setStore(driver.store(request.getStoreId()))
+                                .setStore(driver.registry().store(request.getStoreId()))
                                 .build());
         service.view(
                 getGetActivityMethod(),
@@ -167,16 +167,27 @@ final class PlacementDriverService implements BindableService {
         service.read(
                 getListEventsMethod(),
                 (driver, request) ->
-                        ListEventsResponse.newBuilder().addAllEvents(driver.events()).build());
+                        ListEventsResponse.newBuilder()
+                                .addAllEvents(driver.events().list())
+                                .build());
         service.view(getGetConfigMethod(), (view, request) -> view.config());
         service.read(
                 getListSchedulersMethod(), (driver, request) -> driver.scheduling().schedulers());
 
         // These handlers check the cluster IDs themselves.
         write(service, getRegisterStoreMethod(), PlacementDriverService::registerStore);
-        write(service, getBootstrapMethod(), PlacementDriver::bootstrap);
-        write(service, getAllocateSplitMethod(), PlacementDriver::allocateSplit);
-        write(service, getAdvanceTsoMethod(), PlacementDriver::advanceTso);
+        write(
+                service,
+                getBootstrapMethod(),
+                (driver, request) -> driver.registry().bootstrap(request));
+        write(
+                service,
+                getAllocateSplitMethod(),
+                (driver, request) -> driver.splits().allocate(request));
+        write(
+                service,
+                getAdvanceTsoMethod(),
+                (driver, request) -> driver.timestamps().advance(request));
         write(
                 service,
                 getRecordBackupMethod(),
@@ -189,12 +200,12 @@ final class PlacementDriverService implements BindableService {
                 service,
                 getSetRegionSettingMethod(),
                 SetRegionSettingResponse.getDefaultInstance(),
-                PlacementDriver::setRegionSetting);
+                (driver, request) -> driver.splits().set(request));
         command(
                 service,
                 getRemoveStoreMethod(),
                 RemoveStoreResponse.getDefaultInstance(),
-                (driver, request) -> driver.removeStore(request.getStoreId()));
+                (driver, request) -> driver.registry().remove(request.getStoreId()));
         command(
                 service,
                 getDecommissionStoreMethod(),
@@ -248,7 +259,7 @@ final class PlacementDriverService implements BindableService {
             throw new IllegalArgumentException(
                     "address is empty; a store must register its host:port");
         }
-        return driver.registerStore(request);
+        return driver.registry().register(request);
     }
 
     private static AllocatePeerIdResponse allocatePeerId(
@@ -263,9 +274,9 @@ final class PlacementDriverService implements BindableService {
                 request,
                 call,
                 // Not queued, so a stalled disk does not make stores appear down.
-                driver -> driver.markStoreUp(request),
+                driver -> driver.storeHeartbeats().markStoreUp(request),
                 driver ->
-                        driver.storeHeartbeat(request).toBuilder()
+                        driver.storeHeartbeats().process(request).toBuilder()
                                 .setCheckpoint(driver.checkpoint())
                                 .build());
     }
@@ -273,7 +284,7 @@ final class PlacementDriverService implements BindableService {
     private static RegionHeartbeatBatchResponse regionHeartbeats(
             PlacementDriver driver, RegionHeartbeatBatch request) {
         return RegionHeartbeatBatchResponse.newBuilder()
-                .addAllResponses(driver.regionHeartbeats(request.getHeartbeatsList()))
+                .addAllResponses(driver.regionHeartbeats().processAll(request.getHeartbeatsList()))
                 .build();
     }
 
@@ -304,7 +315,8 @@ final class PlacementDriverService implements BindableService {
 
     private static ListStoresResponse listStores(
             PlacementDriver driver, ListStoresRequest request) {
-        List<StoreStatus> stores = driver.stores(request.getStartStoreId(), MAX_PAGE_STORES + 1);
+        List<StoreStatus> stores =
+                driver.registry().stores(request.getStartStoreId(), MAX_PAGE_STORES + 1);
         List<StoreStatus> page = firstPage(stores, MAX_PAGE_STORES);
         long nextId = page.size() < stores.size() ? stores.get(page.size()).getStore().getId() : 0;
         return ListStoresResponse.newBuilder()
@@ -329,7 +341,7 @@ final class PlacementDriverService implements BindableService {
                             .formatted(Integer.toUnsignedString(count)));
         }
         return GetTsoResponse.newBuilder()
-                .setFirst(driver.allocateTimestamps(user, count))
+                .setFirst(driver.timestamps().allocate(user, count))
                 .setCount(count)
                 .setGeneration(driver.generation())
                 .setClusterId(driver.clusterId())

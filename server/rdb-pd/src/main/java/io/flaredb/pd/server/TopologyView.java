@@ -46,7 +46,8 @@ final class TopologyView {
     /** Returns the route that contains a key, which may be that of a gap. */
     Optional<RegionRoute> route(Bytes key) {
         BoundaryMask mask = caller.boundaryMask();
-        return driver.route(mask.roundDown(key))
+        return driver.routes()
+                .route(mask.roundDown(key))
                 .map(route ->
                         shrink(route)
                                 .filter(shrunk -> rangeOf(shrunk).contains(key))
@@ -66,7 +67,7 @@ final class TopologyView {
                 .addAllPeers(neighbor.getRegion().getPeersList());
         List<Long> listed =
                 neighbor.getRegion().getPeersList().stream().map(Peer::getStoreId).toList();
-        driver.stores().stream()
+        driver.registry().stores().stream()
                 .filter(status -> status.getState() == StoreState.STORE_STATE_UP)
                 .map(StoreStatus::getStore)
                 .filter(store -> !listed.contains(store.getId()))
@@ -86,8 +87,8 @@ final class TopologyView {
         Bytes next = mask.roundDown(range.startInclusive());
         do {
             List<RegionRoute> found =
-                    driver.scanRegions(
-                            new KeyRange(next, range.endExclusive()), limit - routes.size());
+                    driver.routes()
+                            .scan(new KeyRange(next, range.endExclusive()), limit - routes.size());
             found.stream()
                     .flatMap(route -> shrink(route).stream())
                     .filter(route -> !rangeOf(route).intersect(range).isEmpty())
@@ -117,9 +118,10 @@ final class TopologyView {
         Bytes start =
                 startRegionId == 0
                         ? mask.roundDown(range.startInclusive())
-                        : driver.startOfRegion(startRegionId).orElse(Bytes.EMPTY);
+                        : driver.routes().startOfRegion(startRegionId).orElse(Bytes.EMPTY);
         return driver
-                .scanRegions(new KeyRange(start, mask.roundUp(range.endExclusive())), limit)
+                .routes()
+                .scan(new KeyRange(start, mask.roundUp(range.endExclusive())), limit)
                 .stream()
                 .map(this::roundUp)
                 .toList();
@@ -134,7 +136,7 @@ final class TopologyView {
     }
 
     List<TrafficSample> activity(long afterMs) {
-        return driver.activity(afterMs).stream().map(this::roundUp).toList();
+        return driver.activity().samplesAfter(afterMs).stream().map(this::roundUp).toList();
     }
 
     private TrafficSample roundUp(TrafficSample sample) {

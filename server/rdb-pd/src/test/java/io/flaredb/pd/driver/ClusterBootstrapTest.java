@@ -48,7 +48,7 @@ class ClusterBootstrapTest {
     void openWithFourStores() {
         open();
         for (int i = 1; i <= 4; i++) {
-            driver.registerStore(register(new UUID(i, i), "127.0.0.1:" + i));
+            driver.registry().register(register(new UUID(i, i), "127.0.0.1:" + i));
         }
     }
 
@@ -67,11 +67,14 @@ class ClusterBootstrapTest {
     }
 
     private BootstrapResponse requestBootstrap(long storeId, int replicas, String... splitKeys) {
-        return driver.bootstrap(bootstrap(driver.clusterId(), storeId, replicas, splitKeys));
+        return driver.registry()
+                .bootstrap(bootstrap(driver.clusterId(), storeId, replicas, splitKeys));
     }
 
     private List<Region> regions() {
-        return driver.scanRegions(KeyRange.ALL, 100).stream().map(RegionRoute::getRegion).toList();
+        return driver.routes().scan(KeyRange.ALL, 100).stream()
+                .map(RegionRoute::getRegion)
+                .toList();
     }
 
     private static List<Long> storesOf(Region region) {
@@ -217,7 +220,7 @@ class ClusterBootstrapTest {
     @MethodSource("invalidRequests")
     void rejectsInvalidLayout(String message, BootstrapRequest.Builder request) {
         request.setClusterId(driver.clusterId()).setStoreId(1);
-        assertThatThrownBy(() -> driver.bootstrap(request.build()))
+        assertThatThrownBy(() -> driver.registry().bootstrap(request.build()))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessageContaining(message);
         assertThat(requestBootstrap(1, 1).getBootstrapped()).isTrue();

@@ -62,9 +62,11 @@ class ForgedRequestTest {
                                 new TimeSource(System::currentTimeMillis, nanos::get)));
         driver = node.leader();
         cluster = driver.clusterId();
-        driver.registerStore(
-                register(new UUID(1, 1), "a:1").toBuilder().setIncarnation(SECRET).build());
-        driver.bootstrap(bootstrap(cluster, 1, 1).toBuilder().setIncarnation(SECRET).build());
+        driver.registry()
+                .register(
+                        register(new UUID(1, 1), "a:1").toBuilder().setIncarnation(SECRET).build());
+        driver.registry()
+                .bootstrap(bootstrap(cluster, 1, 1).toBuilder().setIncarnation(SECRET).build());
     }
 
     @AfterEach
@@ -77,7 +79,7 @@ class ForgedRequestTest {
     }
 
     private RegionRoute route() {
-        return driver.route(Bytes.utf8("a")).orElseThrow();
+        return driver.routes().route(Bytes.utf8("a")).orElseThrow();
     }
 
     private static void assertInvalid(ThrowingCallable call, String message) {
@@ -88,68 +90,80 @@ class ForgedRequestTest {
 
     @Test
     void rejectsRequestsInTheNameOfAnotherStore() {
-        assertThat(driver.store(1).getIncarnation()).isZero();
+        assertThat(driver.registry().store(1).getIncarnation()).isZero();
         var raising =
                 heartbeat(cluster, 1).toBuilder()
                         .setStats(StoreStats.newBuilder().setLogPosition(1 << 30));
         for (String address : new String[] {"", "a:1"}) {
-            assertThatThrownBy(() -> driver.storeHeartbeat(raising.setAddress(address).build()))
+            assertThatThrownBy(() ->
+                            driver.storeHeartbeats().process(raising.setAddress(address).build()))
                     .isInstanceOf(PlacementDriverException.AddressTaken.class);
         }
-        assertThatThrownBy(() -> driver.regionHeartbeat(report(cluster, REGION, 9, 1)))
+        assertThatThrownBy(() -> driver.regionHeartbeats().process(report(cluster, REGION, 9, 1)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
-        assertThatThrownBy(() -> driver.bootstrap(bootstrap(cluster, 1, 1)))
+        assertThatThrownBy(() -> driver.registry().bootstrap(bootstrap(cluster, 1, 1)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
         assertThatThrownBy(() ->
-                        driver.registerStore(
-                                register(new UUID(2, 2), "a:2").toBuilder()
-                                        .setStoreId(1)
-                                        .setLogPosition(1 << 30)
-                                        .build()))
+                        driver.registry()
+                                .register(
+                                        register(new UUID(2, 2), "a:2").toBuilder()
+                                                .setStoreId(1)
+                                                .setLogPosition(1 << 30)
+                                                .build()))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class);
 
-        assertThat(driver.store(1).getStats().getLogPosition()).isZero();
+        assertThat(driver.registry().store(1).getStats().getLogPosition()).isZero();
         assertThat(route().getTerm()).isZero();
     }
 
     @Test
     void rejectsImplausibleNumbers() {
         for (long huge : new long[] {Long.MAX_VALUE, -1}) {
-            assertInvalid(() -> driver.regionHeartbeat(fromLeader(REGION, huge)), "term is");
+            assertInvalid(
+                    () -> driver.regionHeartbeats().process(fromLeader(REGION, huge)), "term is");
             RegionEpoch epoch = REGION.getEpoch();
             assertInvalid(
                     () ->
-                            driver.regionHeartbeat(
-                                    fromLeader(
-                                            REGION.toBuilder()
-                                                    .setEpoch(
-                                                            epoch.toBuilder().setConfVersion(huge))
-                                                    .build(),
-                                            1)),
+                            driver.regionHeartbeats()
+                                    .process(
+                                            fromLeader(
+                                                    REGION.toBuilder()
+                                                            .setEpoch(
+                                                                    epoch.toBuilder()
+                                                                            .setConfVersion(huge))
+                                                            .build(),
+                                                    1)),
                     "conf_version is");
             assertInvalid(
                     () ->
-                            driver.regionHeartbeat(
-                                    fromLeader(
-                                            REGION.toBuilder()
-                                                    .setEpoch(epoch.toBuilder().setVersion(huge))
-                                                    .build(),
-                                            1)),
+                            driver.regionHeartbeats()
+                                    .process(
+                                            fromLeader(
+                                                    REGION.toBuilder()
+                                                            .setEpoch(
+                                                                    epoch.toBuilder()
+                                                                            .setVersion(huge))
+                                                            .build(),
+                                                    1)),
                     "version is");
             assertInvalid(
                     () ->
-                            driver.storeHeartbeat(
-                                    heartbeat(cluster, 1).toBuilder()
-                                            .setIncarnation(SECRET)
-                                            .setStats(StoreStats.newBuilder().setLogPosition(huge))
-                                            .build()),
+                            driver.storeHeartbeats()
+                                    .process(
+                                            heartbeat(cluster, 1).toBuilder()
+                                                    .setIncarnation(SECRET)
+                                                    .setStats(
+                                                            StoreStats.newBuilder()
+                                                                    .setLogPosition(huge))
+                                                    .build()),
                     "log_position is");
             assertInvalid(
                     () ->
-                            driver.registerStore(
-                                    register(new UUID(2, 2), "a:2").toBuilder()
-                                            .setLogPosition(huge)
-                                            .build()),
+                            driver.registry()
+                                    .register(
+                                            register(new UUID(2, 2), "a:2").toBuilder()
+                                                    .setLogPosition(huge)
+                                                    .build()),
                     "log_position is");
         }
     }
@@ -157,7 +171,9 @@ class ForgedRequestTest {
     @Test
     void rejectsOversizedFields() {
         assertInvalid(
-                () -> driver.registerStore(register(new UUID(2, 2), "a".repeat(3 << 20) + ":1")),
+                () ->
+                        driver.registry()
+                                .register(register(new UUID(2, 2), "a".repeat(3 << 20) + ":1")),
                 "the length of the address is 3145730; the maximum is 260");
         UnknownFieldSet padding =
                 UnknownFieldSet.newBuilder()
@@ -169,22 +185,29 @@ class ForgedRequestTest {
                         .build();
         assertInvalid(
                 () ->
-                        driver.regionHeartbeat(
-                                fromLeader(
-                                        REGION.toBuilder().setUnknownFields(padding).build(), 1)),
+                        driver.regionHeartbeats()
+                                .process(
+                                        fromLeader(
+                                                REGION.toBuilder()
+                                                        .setUnknownFields(padding)
+                                                        .build(),
+                                                1)),
                 "the maximum is 16384");
         assertInvalid(
                 () ->
-                        driver.storeHeartbeat(
-                                heartbeat(cluster, 1).toBuilder()
-                                        .setStats(StoreStats.newBuilder().setUnknownFields(padding))
-                                        .build()),
+                        driver.storeHeartbeats()
+                                .process(
+                                        heartbeat(cluster, 1).toBuilder()
+                                                .setStats(
+                                                        StoreStats.newBuilder()
+                                                                .setUnknownFields(padding))
+                                                .build()),
                 "the maximum is 320");
         var splits = bootstrap(cluster, 1, 1).toBuilder();
         for (int i = 0; i < 300; i++) {
             splits.addSplitKeys(ByteString.copyFromUtf8("%04000d".formatted(i)));
         }
-        assertInvalid(() -> driver.bootstrap(splits.build()), "the maximum is 1048576");
+        assertInvalid(() -> driver.registry().bootstrap(splits.build()), "the maximum is 1048576");
     }
 
     @Test
@@ -223,16 +246,16 @@ class ForgedRequestTest {
 
     @Test
     void realLeaderCorrectsRouteThatAnotherStoreForged() {
-        driver.registerStore(register(new UUID(2, 2), "a:2"));
+        driver.registry().register(register(new UUID(2, 2), "a:2"));
         Region forged =
                 REGION.toBuilder()
                         .setEpoch(RegionEpoch.newBuilder().setConfVersion(1_000).setVersion(1_000))
                         .setPeers(0, Peer.newBuilder().setId(2).setStoreId(2))
                         .build();
-        driver.regionHeartbeat(report(cluster, forged, 1L << 60, 1));
+        driver.regionHeartbeats().process(report(cluster, forged, 1L << 60, 1));
         for (int seconds = 0; seconds <= 10; seconds += 2) {
             assertThat(route().getRegion()).isEqualTo(forged);
-            driver.regionHeartbeat(fromLeader(REGION, 3));
+            driver.regionHeartbeats().process(fromLeader(REGION, 3));
             nanos.addAndGet(Duration.ofSeconds(2).toNanos());
         }
         assertThat(route().getRegion()).isEqualTo(REGION);
@@ -243,8 +266,8 @@ class ForgedRequestTest {
     @Test
     void deposedLeaderDoesNotOverrideRouteThatIsConfirmed() {
         for (int seconds = 0; seconds <= 20; seconds += 2) {
-            driver.regionHeartbeat(fromLeader(REGION, 4));
-            driver.regionHeartbeat(fromLeader(REGION, 3));
+            driver.regionHeartbeats().process(fromLeader(REGION, 4));
+            driver.regionHeartbeats().process(fromLeader(REGION, 3));
             assertThat(route().getTerm()).isEqualTo(4);
             nanos.addAndGet(Duration.ofSeconds(2).toNanos());
         }
@@ -269,15 +292,15 @@ class ForgedRequestTest {
         Region right = Requests.atVersion(2, region(2, "m", "", 1));
         Region merged = Requests.atVersion(3, REGION);
         List.of(left, right, merged)
-                .forEach(region -> driver.regionHeartbeat(fromLeader(region, 1)));
+                .forEach(region -> driver.regionHeartbeats().process(fromLeader(region, 1)));
 
         for (int seconds = 0; seconds <= 20; seconds += 2) {
-            driver.regionHeartbeat(fromLeader(left, 1));
-            driver.regionHeartbeat(fromLeader(right, 1));
+            driver.regionHeartbeats().process(fromLeader(left, 1));
+            driver.regionHeartbeats().process(fromLeader(right, 1));
             nanos.addAndGet(Duration.ofSeconds(2).toNanos());
         }
 
-        assertThat(driver.scanRegions(KeyRange.ALL, 9))
+        assertThat(driver.routes().scan(KeyRange.ALL, 9))
                 .extracting(RegionRoute::getRegion)
                 .containsExactly(merged);
     }

@@ -44,8 +44,8 @@ class ForkDetectorTest {
     @BeforeEach
     void registerTwoStoresAndCopyThePd() throws IOException {
         open("original");
-        driver.registerStore(restart(1, 10).build());
-        driver.registerStore(restart(2, 10).build());
+        driver.registry().register(restart(1, 10).build());
+        driver.registry().register(restart(2, 10).build());
         node.close();
         Path original = directory.resolve("original");
         try (Stream<Path> files = Files.walk(original)) {
@@ -67,18 +67,18 @@ class ForkDetectorTest {
         PdCheckpoint seen = advanceSecondStoreTo(20);
         reopen("copy");
         for (int i = 0; i < restarts; i++) {
-            driver.registerStore(restart(2, 10 + 100 * i).build());
+            driver.registry().register(restart(2, 10 + 100 * i).build());
         }
 
         RegisterStoreRequest returning =
                 restart(1, 50).setCheckpoint(seen).setDryRun(true).setAllowDataLoss(true).build();
 
-        assertThatThrownBy(() -> driver.registerStore(returning))
+        assertThatThrownBy(() -> driver.registry().register(returning))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessageContainingAll("store 1 cannot rejoin", "store 2 was restored");
         reopen("copy");
         assertThat(findings()).singleElement().asString().contains("store 2 was restored");
-        assertThatThrownBy(() -> driver.registerStore(restart(1, 50).build()))
+        assertThatThrownBy(() -> driver.registry().register(restart(1, 50).build()))
                 .hasMessageContaining("store 1 cannot rejoin");
     }
 
@@ -86,10 +86,11 @@ class ForkDetectorTest {
     void stopsARunningWitness() {
         PdCheckpoint seen = advanceSecondStoreTo(20);
         reopen("copy");
-        driver.storeHeartbeat(report(1, 10).build());
-        driver.registerStore(restart(2, 10).build());
+        driver.storeHeartbeats().process(report(1, 10).build());
+        driver.registry().register(restart(2, 10).build());
 
-        assertThatThrownBy(() -> driver.storeHeartbeat(report(1, 50).setCheckpoint(seen).build()))
+        assertThatThrownBy(() ->
+                        driver.storeHeartbeats().process(report(1, 50).setCheckpoint(seen).build()))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
         assertThat(findings()).hasSize(1);
     }
@@ -98,13 +99,14 @@ class ForkDetectorTest {
     @ValueSource(ints = {1, 2})
     void detectsACopyFromBeforeEarlierRestarts(int restarts) {
         for (int i = 0; i < restarts; i++) {
-            driver.registerStore(restart(2, 20).build());
+            driver.registry().register(restart(2, 20).build());
         }
         PdCheckpoint seen = driver.checkpoint();
         reopen("copy");
-        driver.registerStore(restart(2, 10).build());
+        driver.registry().register(restart(2, 10).build());
 
-        assertThatThrownBy(() -> driver.registerStore(restart(1, 50).setCheckpoint(seen).build()))
+        assertThatThrownBy(() ->
+                        driver.registry().register(restart(1, 50).setCheckpoint(seen).build()))
                 .hasMessageContaining("has lost a restart of store 2");
     }
 
@@ -113,9 +115,9 @@ class ForkDetectorTest {
         PdCheckpoint seen = advanceSecondStoreTo(20);
         reopen("copy");
 
-        driver.registerStore(restart(1, 50).setCheckpoint(seen).build());
+        driver.registry().register(restart(1, 50).setCheckpoint(seen).build());
 
-        assertThatThrownBy(() -> driver.registerStore(restart(2, 10).build()))
+        assertThatThrownBy(() -> driver.registry().register(restart(2, 10).build()))
                 .hasMessageContaining("store 2 has lost acknowledged writes");
         assertThat(findings()).isEmpty();
     }
@@ -126,9 +128,11 @@ class ForkDetectorTest {
 
         for (int i = 0; i < 40; i++) {
             millis.addAndGet(-60_000);
-            driver.registerStore(restart(2, 20).build());
+            driver.registry().register(restart(2, 20).build());
 
-            assertThatCode(() -> driver.storeHeartbeat(report(1, 10).setCheckpoint(seen).build()))
+            assertThatCode(() ->
+                            driver.storeHeartbeats()
+                                    .process(report(1, 10).setCheckpoint(seen).build()))
                     .doesNotThrowAnyException();
         }
     }
@@ -136,9 +140,9 @@ class ForkDetectorTest {
     @Test
     void acceptsACheckpointFromBeforeAnAcceptedLoss() {
         PdCheckpoint seen = advanceSecondStoreTo(20);
-        driver.registerStore(restart(2, 10).setAllowDataLoss(true).build());
+        driver.registry().register(restart(2, 10).setAllowDataLoss(true).build());
 
-        driver.registerStore(restart(1, 50).setCheckpoint(seen).build());
+        driver.registry().register(restart(1, 50).setCheckpoint(seen).build());
 
         assertThat(driver.checkpoint().getLogPositionsOrThrow(2).getPosition()).isEqualTo(10);
     }
@@ -147,14 +151,14 @@ class ForkDetectorTest {
     void ignoresACheckpointOfAnotherGeneration() {
         PdCheckpoint seen = advanceSecondStoreTo(20).toBuilder().setGeneration(7).build();
         reopen("copy");
-        driver.registerStore(restart(2, 10).build());
+        driver.registry().register(restart(2, 10).build());
 
-        assertThatCode(() -> driver.registerStore(restart(1, 50).setCheckpoint(seen).build()))
+        assertThatCode(() -> driver.registry().register(restart(1, 50).setCheckpoint(seen).build()))
                 .doesNotThrowAnyException();
     }
 
     private PdCheckpoint advanceSecondStoreTo(long position) {
-        driver.storeHeartbeat(report(2, position).build());
+        driver.storeHeartbeats().process(report(2, position).build());
         return driver.checkpoint();
     }
 
@@ -172,7 +176,7 @@ class ForkDetectorTest {
     }
 
     private List<String> findings() {
-        return driver.store(1).getStats().getInconsistenciesList().stream()
+        return driver.registry().store(1).getStats().getInconsistenciesList().stream()
                 .map(Inconsistency::getDescription)
                 .toList();
     }

@@ -78,55 +78,59 @@ class PlacementDriverTest {
 
     @Test
     void timestampsIncreaseAcrossRestartWithClockSetBack() {
-        long before = driver.allocateTimestamps(100);
+        long before = driver.timestamps().allocate(100);
         millis.set(NOW - 3_600_000);
         reopen();
-        assertThat(driver.allocateTimestamps(1)).isGreaterThanOrEqualTo(before + 100);
+        assertThat(driver.timestamps().allocate(1)).isGreaterThanOrEqualTo(before + 100);
     }
 
     @Test
     void assignsSameStoreIdToSameDataDirectory() {
-        long a = driver.registerStore(register(A, "127.0.0.1:1")).getStoreId();
-        long b = driver.registerStore(register(B, "127.0.0.1:2")).getStoreId();
+        long a = driver.registry().register(register(A, "127.0.0.1:1")).getStoreId();
+        long b = driver.registry().register(register(B, "127.0.0.1:2")).getStoreId();
         assertThat(a).isEqualTo(1);
         assertThat(b).isEqualTo(2);
-        assertThat(driver.registerStore(register(A, "127.0.0.1:1")).getStoreId()).isEqualTo(a);
+        assertThat(driver.registry().register(register(A, "127.0.0.1:1")).getStoreId())
+                .isEqualTo(a);
         reopen();
-        assertThat(driver.registerStore(register(B, "127.0.0.1:2")).getStoreId()).isEqualTo(b);
-        assertThat(driver.registerStore(register(C, "127.0.0.1:3")).getStoreId()).isEqualTo(3);
-        assertThat(driver.stores())
+        assertThat(driver.registry().register(register(B, "127.0.0.1:2")).getStoreId())
+                .isEqualTo(b);
+        assertThat(driver.registry().register(register(C, "127.0.0.1:3")).getStoreId())
+                .isEqualTo(3);
+        assertThat(driver.registry().stores())
                 .extracting(status -> status.getStore().getId())
                 .containsExactly(1L, 2L, 3L);
     }
 
     @Test
     void acceptsRegistrationWithPreviouslyAssignedIds() {
-        var first = driver.registerStore(register(A, "127.0.0.1:1"));
+        var first = driver.registry().register(register(A, "127.0.0.1:1"));
         var again =
                 register(A, "127.0.0.1:1").toBuilder()
                         .setClusterId(first.getClusterId())
                         .setStoreId(first.getStoreId())
                         .build();
-        assertThat(driver.registerStore(again)).isEqualTo(first);
+        assertThat(driver.registry().register(again)).isEqualTo(first);
     }
 
     @Test
     void allowsStoreToChangeAddress() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
-        driver.registerStore(register(A, "127.0.0.1:9"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:9"));
         reopen();
-        assertThat(driver.store(1).getStore().getAddress()).isEqualTo("127.0.0.1:9");
-        assertThat(driver.registerStore(register(B, "127.0.0.1:1")).getStoreId()).isEqualTo(2);
+        assertThat(driver.registry().store(1).getStore().getAddress()).isEqualTo("127.0.0.1:9");
+        assertThat(driver.registry().register(register(B, "127.0.0.1:1")).getStoreId())
+                .isEqualTo(2);
     }
 
     @Test
     void rejectsHeartbeatFromPreviousAddress() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
-        driver.registerStore(register(A, "127.0.0.1:9"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:9"));
         var first = heartbeat(driver.clusterId(), 1).toBuilder().setAddress("127.0.0.1:1").build();
-        driver.storeHeartbeat(first.toBuilder().setAddress("127.0.0.1:9").build());
+        driver.storeHeartbeats().process(first.toBuilder().setAddress("127.0.0.1:9").build());
 
-        assertThatThrownBy(() -> driver.storeHeartbeat(first))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(first))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessageContaining(
                         "store 1 is now registered at 127.0.0.1:9, not at 127.0.0.1:1");
@@ -138,69 +142,72 @@ class PlacementDriverTest {
      */
     @Test
     void rejectsHeartbeatFromPreviousIncarnation() {
-        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(1).build());
-        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(2).build());
+        driver.registry()
+                .register(register(A, "127.0.0.1:1").toBuilder().setIncarnation(1).build());
+        driver.registry()
+                .register(register(A, "127.0.0.1:1").toBuilder().setIncarnation(2).build());
         var first = heartbeat(driver.clusterId(), 1).toBuilder().setIncarnation(1);
         var second = first.clone().setIncarnation(2);
-        driver.storeHeartbeat(second.build());
+        driver.storeHeartbeats().process(second.build());
 
-        assertThatThrownBy(() -> driver.storeHeartbeat(first.build()))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(first.build()))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage(
                         "store 1 is also running in another process: one process is"
                                 + " using a copy of the other's data directory; stop one of"
                                 + " them");
         reopen();
-        assertThatThrownBy(() -> driver.storeHeartbeat(first.build()))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(first.build()))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
-        driver.storeHeartbeat(second.build());
+        driver.storeHeartbeats().process(second.build());
     }
 
     @Test
     void rejectsRolledBackStoreUnlessDataLossIsAllowed() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
         StoreStats stats = StoreStats.newBuilder().setLogPosition(1L << 40).build();
-        driver.storeHeartbeat(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build());
+        driver.storeHeartbeats()
+                .process(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build());
         reopen();
         var older = register(A, "127.0.0.1:1").toBuilder().setLogPosition((1L << 40) - 1);
 
-        assertThatThrownBy(() -> driver.registerStore(older.build()))
+        assertThatThrownBy(() -> driver.registry().register(older.build()))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessageContaining("data directory of store 1 has lost acknowledged writes");
-        driver.registerStore(older.setLogPosition(1L << 40).build());
+        driver.registry().register(older.setLogPosition(1L << 40).build());
         assertThat(positionAfterHeartbeat(7))
                 .as("position after a delayed heartbeat")
                 .isEqualTo(1L << 40);
-        driver.registerStore(older.setLogPosition(5).setAllowDataLoss(true).build());
+        driver.registry().register(older.setLogPosition(5).setAllowDataLoss(true).build());
         assertThat(positionAfterHeartbeat(7)).isEqualTo(7);
     }
 
     private long positionAfterHeartbeat(long logPosition) {
         StoreStats stats = StoreStats.newBuilder().setLogPosition(logPosition).build();
-        return driver.storeHeartbeat(
-                        heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build())
+        return driver.storeHeartbeats()
+                .process(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build())
                 .getLogPosition();
     }
 
     @Test
     void embeddedStoresKeepTheirAddressAndDoNotConflict() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
-        driver.registerStore(register(A, ""));
-        assertThat(driver.store(1).getStore().getAddress()).isEqualTo("127.0.0.1:1");
-        driver.registerStore(register(B, ""));
-        assertThat(driver.registerStore(register(C, "")).getStoreId()).isEqualTo(3);
+        driver.registry().register(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, ""));
+        assertThat(driver.registry().store(1).getStore().getAddress()).isEqualTo("127.0.0.1:1");
+        driver.registry().register(register(B, ""));
+        assertThat(driver.registry().register(register(C, "")).getStoreId()).isEqualTo(3);
     }
 
     @Test
     void rejectsStoreFromAnotherCluster() {
         var request = register(A, "127.0.0.1:1").toBuilder().setClusterId(7).setStoreId(1).build();
-        assertThatThrownBy(() -> driver.registerStore(request))
+        assertThatThrownBy(() -> driver.registry().register(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(
                         "data directory belongs to cluster 7, but this placement"
                                 + " driver serves cluster %d",
                         driver.clusterId());
-        assertThat(driver.stores()).isEmpty();
+        assertThat(driver.registry().stores()).isEmpty();
     }
 
     @Test
@@ -210,7 +217,7 @@ class PlacementDriverTest {
                         .setClusterId(driver.clusterId())
                         .setStoreId(4)
                         .build();
-        assertThatThrownBy(() -> driver.registerStore(request))
+        assertThatThrownBy(() -> driver.registry().register(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(
                         "data directory belongs to store 4 of cluster %d, but that"
@@ -222,13 +229,13 @@ class PlacementDriverTest {
 
     @Test
     void rejectsMismatchedStoreId() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
         var request =
                 register(A, "127.0.0.1:1").toBuilder()
                         .setClusterId(driver.clusterId())
                         .setStoreId(4)
                         .build();
-        assertThatThrownBy(() -> driver.registerStore(request))
+        assertThatThrownBy(() -> driver.registry().register(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage("data directory belongs to store 4, but it is registered as store 1");
     }
@@ -236,7 +243,7 @@ class PlacementDriverTest {
     @ParameterizedTest
     @ValueSource(strings = {"nonsense", "127.0.0.1", "127.0.0.1:0", "http://a:1", "a:65536"})
     void rejectsInvalidAddress(String address) {
-        assertThatThrownBy(() -> driver.registerStore(register(A, address)))
+        assertThatThrownBy(() -> driver.registry().register(register(A, address)))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessageStartingWith("address \"" + address + "\"");
     }
@@ -247,47 +254,48 @@ class PlacementDriverTest {
                 register(A, "a:1").toBuilder()
                         .setStoreUuid(com.google.protobuf.ByteString.copyFromUtf8("short"))
                         .build();
-        assertThatThrownBy(() -> driver.registerStore(request))
+        assertThatThrownBy(() -> driver.registry().register(request))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage("store_uuid is 5 bytes; it must be 16");
     }
 
     @Test
     void persistsLastHeartbeat() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
         millis.addAndGet(5_000);
         StoreStats stats = StoreStats.newBuilder().setCapacityBytes(100).setWritable(true).build();
-        driver.storeHeartbeat(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build());
+        driver.storeHeartbeats()
+                .process(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build());
         reopen();
-        assertThat(driver.store(1).getStats()).isEqualTo(stats);
-        assertThat(driver.store(1).getLastHeartbeatMs()).isEqualTo(NOW + 5_000);
+        assertThat(driver.registry().store(1).getStats()).isEqualTo(stats);
+        assertThat(driver.registry().store(1).getLastHeartbeatMs()).isEqualTo(NOW + 5_000);
     }
 
     @Test
     void storeIsUpForTenSecondsAfterHeartbeatRegardlessOfWallClock() {
-        driver.registerStore(register(A, "127.0.0.1:1"));
+        driver.registry().register(register(A, "127.0.0.1:1"));
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_UP);
         millis.addAndGet(3_600_000);
         nanos.addAndGet(10_000_000_000L);
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_UP);
         nanos.addAndGet(1);
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
-        driver.storeHeartbeat(heartbeat(driver.clusterId(), 1));
+        driver.storeHeartbeats().process(heartbeat(driver.clusterId(), 1));
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_UP);
         reopen();
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
     }
 
     private StoreState stateOfStore1() {
-        return driver.store(1).getState();
+        return driver.registry().store(1).getState();
     }
 
     @Test
     void rejectsHeartbeatFromUnknownStore() {
-        assertThatThrownBy(() -> driver.storeHeartbeat(heartbeat(driver.clusterId(), 9)))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(heartbeat(driver.clusterId(), 9)))
                 .isInstanceOf(PlacementDriverException.NotFound.class)
                 .hasMessage("no store 9 is registered");
-        assertThatThrownBy(() -> driver.store(9))
+        assertThatThrownBy(() -> driver.registry().store(9))
                 .isInstanceOf(PlacementDriverException.NotFound.class);
     }
 
@@ -296,14 +304,15 @@ class PlacementDriverTest {
         String message =
                 "the request is for cluster 7, this placement driver serves cluster "
                         + driver.clusterId();
-        assertThatThrownBy(() -> driver.storeHeartbeat(heartbeat(7, 1)))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(heartbeat(7, 1)))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(message);
-        assertThatThrownBy(() -> driver.bootstrap(bootstrap(7, 1, 1)))
+        assertThatThrownBy(() -> driver.registry().bootstrap(bootstrap(7, 1, 1)))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(message);
         assertThatThrownBy(() ->
-                        driver.regionHeartbeat(Requests.report(7, region(1, "", "", 1), 0, 0)))
+                        driver.regionHeartbeats()
+                                .process(Requests.report(7, region(1, "", "", 1), 0, 0)))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(message);
     }

@@ -46,8 +46,8 @@ class RegionsTest {
     @BeforeEach
     void openWithTwoStores() {
         open();
-        driver.registerStore(register(new UUID(1, 1), "127.0.0.1:1"));
-        driver.registerStore(register(new UUID(2, 2), "127.0.0.1:2"));
+        driver.registry().register(register(new UUID(1, 1), "127.0.0.1:1"));
+        driver.registry().register(register(new UUID(2, 2), "127.0.0.1:2"));
     }
 
     @AfterEach
@@ -61,22 +61,22 @@ class RegionsTest {
     }
 
     private void splitAt(String... keys) {
-        driver.bootstrap(bootstrap(driver.clusterId(), 1, 1, keys));
+        driver.registry().bootstrap(bootstrap(driver.clusterId(), 1, 1, keys));
     }
 
     private void sendHeartbeat(Region region, long term, long appliedIndex) {
-        driver.regionHeartbeat(report(driver.clusterId(), region, term, appliedIndex));
+        driver.regionHeartbeats().process(report(driver.clusterId(), region, term, appliedIndex));
     }
 
     private RegionRoute route(String key) {
-        return driver.route(Bytes.utf8(key)).orElseThrow();
+        return driver.routes().route(Bytes.utf8(key)).orElseThrow();
     }
 
     @Test
     void hasNoRegionsBeforeBootstrap() {
         assertThat(driver.isBootstrapped()).isFalse();
-        assertThat(driver.route(Bytes.utf8("a"))).isEmpty();
-        assertThat(driver.scanRegions(KeyRange.ALL, 10)).isEmpty();
+        assertThat(driver.routes().route(Bytes.utf8("a"))).isEmpty();
+        assertThat(driver.routes().scan(KeyRange.ALL, 10)).isEmpty();
     }
 
     @Test
@@ -87,7 +87,7 @@ class RegionsTest {
         assertThat(route("m").getRegion()).isEqualTo(RIGHT);
         byte[] highest = new byte[4_096];
         Arrays.fill(highest, (byte) 0xff);
-        RegionRoute last = driver.route(Bytes.wrap(highest)).orElseThrow();
+        RegionRoute last = driver.routes().route(Bytes.wrap(highest)).orElseThrow();
         assertThat(last.getRegion()).isEqualTo(RIGHT);
         assertThat(last.hasLeader()).isFalse();
         assertThat(last.getStoresList())
@@ -107,7 +107,10 @@ class RegionsTest {
     }
 
     private List<Long> scan(String start, String end, int limit) {
-        return driver.scanRegions(new KeyRange(Bytes.utf8(start), Bytes.utf8(end)), limit).stream()
+        return driver
+                .routes()
+                .scan(new KeyRange(Bytes.utf8(start), Bytes.utf8(end)), limit)
+                .stream()
                 .map(route -> route.getRegion().getId())
                 .toList();
     }
@@ -115,7 +118,7 @@ class RegionsTest {
     @ParameterizedTest
     @ValueSource(ints = {0, -1, 10_001})
     void rejectsLimitOutOfRange(int limit) {
-        assertThatThrownBy(() -> driver.scanRegions(KeyRange.ALL, limit))
+        assertThatThrownBy(() -> driver.routes().scan(KeyRange.ALL, limit))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage(
                         "limit is %s; it must be between 1 and 10000",
@@ -230,7 +233,7 @@ class RegionsTest {
 
         reportRange(9, "p", "t", 3);
 
-        assertThat(driver.events())
+        assertThat(driver.events().list())
                 .extracting(event -> event.getMessage())
                 .contains("region 8 was split off region 2", "region 9 was split off region 2");
         node.close();
@@ -241,11 +244,12 @@ class RegionsTest {
     @Test
     void routesToAChildWithoutALeader() {
         splitAt("m");
-        driver.storeHeartbeat(
-                Requests.heartbeat(driver.clusterId(), 1).toBuilder()
-                        .addChangedRegions(Requests.atVersion(2, region(8, "t", "", 1)))
-                        .addChangedRegions(Requests.atVersion(2, region(2, "m", "t", 1)))
-                        .build());
+        driver.storeHeartbeats()
+                .process(
+                        Requests.heartbeat(driver.clusterId(), 1).toBuilder()
+                                .addChangedRegions(Requests.atVersion(2, region(8, "t", "", 1)))
+                                .addChangedRegions(Requests.atVersion(2, region(2, "m", "t", 1)))
+                                .build());
 
         assertThat(scan("", "", 10)).containsExactly(1L, 2L, 8L);
     }
@@ -254,7 +258,7 @@ class RegionsTest {
     void neverRevivesARegionThatWasMergedAway() {
         splitAt("m");
         reportRange(1, "", "", 2);
-        assertThat(driver.events().getLast().getMessage())
+        assertThat(driver.events().list().getLast().getMessage())
                 .isEqualTo("region 2 was merged into region 1");
         node.close();
         open();
@@ -306,10 +310,11 @@ class RegionsTest {
         assertThatThrownBy(() -> reportRange(2, "n", "", 2))
                 .hasMessage("region 2: its start key cannot change");
         assertThatThrownBy(() ->
-                        driver.regionHeartbeat(
-                                report(driver.clusterId(), LEFT, 0, 0).toBuilder()
-                                        .setLeader(RIGHT.getPeers(0))
-                                        .build()))
+                        driver.regionHeartbeats()
+                                .process(
+                                        report(driver.clusterId(), LEFT, 0, 0).toBuilder()
+                                                .setLeader(RIGHT.getPeers(0))
+                                                .build()))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage("region 1: its leader is not one of its peers");
         assertThatThrownBy(() -> sendHeartbeat(region(1, "", "n", 1), 0, 0))
@@ -323,8 +328,11 @@ class RegionsTest {
         splitAt("m");
 
         var responses =
-                driver.regionHeartbeats(
-                        List.of(report(0, region(1, "", "n", 1), 4, 1), report(0, RIGHT, 4, 1)));
+                driver.regionHeartbeats()
+                        .processAll(
+                                List.of(
+                                        report(0, region(1, "", "n", 1), 4, 1),
+                                        report(0, RIGHT, 4, 1)));
 
         assertThat(responses)
                 .extracting(response -> response.getRejection().isEmpty())
@@ -361,26 +369,29 @@ class RegionsTest {
     @Test
     void rejectsASplitOnAStoreWithTooManyReplicas() {
         splitAt("m");
-        driver.storeHeartbeat(
-                Requests.heartbeat(0, 1).toBuilder()
-                        .setStats(StoreStats.newBuilder().setRegionCount(1_024))
-                        .build());
+        driver.storeHeartbeats()
+                .process(
+                        Requests.heartbeat(0, 1).toBuilder()
+                                .setStats(StoreStats.newBuilder().setRegionCount(1_024))
+                                .build());
 
         assertThatThrownBy(() -> allocateSplit("x")).hasMessageContaining("limit of 1024 replicas");
     }
 
     private void protect(String prefix) {
-        driver.setRegionSetting(
-                SetRegionSettingRequest.newBuilder()
-                        .setProtectPrefix(ByteString.copyFromUtf8(prefix))
-                        .build());
+        driver.splits()
+                .set(
+                        SetRegionSettingRequest.newBuilder()
+                                .setProtectPrefix(ByteString.copyFromUtf8(prefix))
+                                .build());
     }
 
     private AllocateSplitResponse allocateSplit(String key) {
-        return driver.allocateSplit(
-                AllocateSplitRequest.newBuilder()
-                        .setRegion(route(key).getRegion())
-                        .setSplitKey(ByteString.copyFromUtf8(key))
-                        .build());
+        return driver.splits()
+                .allocate(
+                        AllocateSplitRequest.newBuilder()
+                                .setRegion(route(key).getRegion())
+                                .setSplitKey(ByteString.copyFromUtf8(key))
+                                .build());
     }
 }

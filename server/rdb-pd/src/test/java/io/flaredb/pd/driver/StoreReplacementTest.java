@@ -47,9 +47,9 @@ class StoreReplacementTest {
         open();
         for (int store = 1; store <= 3; store++) {
             registerNew(store, "127.0.0.1:" + store);
-            driver.bootstrap(bootstrap(driver.clusterId(), store, 3));
+            driver.registry().bootstrap(bootstrap(driver.clusterId(), store, 3));
         }
-        region = driver.route(Bytes.utf8("a")).orElseThrow().getRegion();
+        region = driver.routes().route(Bytes.utf8("a")).orElseThrow().getRegion();
     }
 
     @AfterEach
@@ -67,7 +67,7 @@ class StoreReplacementTest {
     }
 
     private long registerNew(long number, String address) {
-        return driver.registerStore(register(new UUID(number, number), address)).getStoreId();
+        return driver.registry().register(register(new UUID(number, number), address)).getStoreId();
     }
 
     /** Advances the clocks by 11 seconds, during which only the given stores send heartbeats. */
@@ -76,20 +76,21 @@ class StoreReplacementTest {
             nanos.addAndGet(ELEVEN_SECONDS / 11);
             millis.addAndGet(1_000);
             for (long store : stores) {
-                driver.storeHeartbeat(heartbeat(driver.clusterId(), store));
+                driver.storeHeartbeats().process(heartbeat(driver.clusterId(), store));
             }
         }
     }
 
     /** Sends a region heartbeat from the leader on store 1. */
     private RegionHeartbeatResponse report(Region descriptor) {
-        return driver.regionHeartbeat(
-                RegionHeartbeatRequest.newBuilder()
-                        .setClusterId(driver.clusterId())
-                        .setRegion(descriptor)
-                        .setLeader(descriptor.getPeers(0))
-                        .setTerm(1)
-                        .build());
+        return driver.regionHeartbeats()
+                .process(
+                        RegionHeartbeatRequest.newBuilder()
+                                .setClusterId(driver.clusterId())
+                                .setRegion(descriptor)
+                                .setLeader(descriptor.getPeers(0))
+                                .setTerm(1)
+                                .build());
     }
 
     private Region changed(Region.Builder next) {
@@ -98,7 +99,7 @@ class StoreReplacementTest {
     }
 
     private String addressOf(long store) {
-        return driver.store(store).getStore().getAddress();
+        return driver.registry().store(store).getStore().getAddress();
     }
 
     @Test
@@ -115,7 +116,7 @@ class StoreReplacementTest {
         assertThatThrownBy(() -> registerNew(2, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
         assertThat(addressOf(2)).isEqualTo("127.0.0.1:2");
-        assertThat(driver.stores()).hasSize(3);
+        assertThat(driver.registry().stores()).hasSize(3);
     }
 
     @Test
@@ -138,26 +139,27 @@ class StoreReplacementTest {
                 "store 4 may be needed by region 1, whose leader has sent no"
                         + " heartbeat for 10 s: restore the region first");
         report(region);
-        driver.removeStore(4);
-        driver.removeStore(5);
-        driver.removeStore(5);
-        assertThatThrownBy(() -> driver.markStoreUp(heartbeat(driver.clusterId(), 5)))
+        driver.registry().remove(4);
+        driver.registry().remove(5);
+        driver.registry().remove(5);
+        assertThatThrownBy(() ->
+                        driver.storeHeartbeats().markStoreUp(heartbeat(driver.clusterId(), 5)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage("store 5 was removed; its data directory cannot be used again");
         node.close();
         open();
 
-        assertThat(driver.stores()).hasSize(3);
-        driver.removeStore(5);
-        assertThatThrownBy(() -> driver.removeStore(6))
+        assertThat(driver.registry().stores()).hasSize(3);
+        driver.registry().remove(5);
+        assertThatThrownBy(() -> driver.registry().remove(6))
                 .isInstanceOf(PlacementDriverException.NotFound.class);
-        assertThatThrownBy(() -> driver.removeStore(0))
+        assertThatThrownBy(() -> driver.registry().remove(0))
                 .isInstanceOf(PlacementDriverException.NotFound.class);
         assertThat(registerNew(5, "127.0.0.1:4")).isEqualTo(6);
     }
 
     private void assertInUse(long store, String message) {
-        assertThatThrownBy(() -> driver.removeStore(store))
+        assertThatThrownBy(() -> driver.registry().remove(store))
                 .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
                 .hasMessage(message);
     }
@@ -165,7 +167,7 @@ class StoreReplacementTest {
     @Test
     void storeIsNotDownWhileItsHeartbeatWaitsForDisk() {
         advanceWithHeartbeatsFrom(1, 2);
-        driver.markStoreUp(heartbeat(driver.clusterId(), 3));
+        driver.storeHeartbeats().markStoreUp(heartbeat(driver.clusterId(), 3));
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
     }
@@ -175,7 +177,8 @@ class StoreReplacementTest {
         nanos.addAndGet(ELEVEN_SECONDS);
         node.close();
         open();
-        assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
+        assertThat(driver.registry().store(3).getState())
+                .isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
         advanceWithHeartbeatsFrom(1, 2);
@@ -200,21 +203,21 @@ class StoreReplacementTest {
         open();
         assertThat(addressOf(4)).isEqualTo("127.0.0.1:3");
         assertThat(addressOf(3)).isEmpty();
-        assertThat(driver.store(3).getReplacedBy()).isEqualTo(4);
+        assertThat(driver.registry().store(3).getReplacedBy()).isEqualTo(4);
         assertThat(registerNew(4, "127.0.0.1:3")).isEqualTo(4);
     }
 
     @Test
     void resetsLeaderAndTermAfterDataLoss() {
         var known = register(new UUID(1, 1), "127.0.0.1:1").toBuilder();
-        driver.registerStore(known.setLogPosition(10).build());
+        driver.registry().register(known.setLogPosition(10).build());
         report(region);
-        assertThat(driver.route(Bytes.utf8("a")).orElseThrow().getTerm()).isEqualTo(1);
+        assertThat(driver.routes().route(Bytes.utf8("a")).orElseThrow().getTerm()).isEqualTo(1);
 
-        driver.registerStore(known.setLogPosition(5).setAllowDataLoss(true).build());
+        driver.registry().register(known.setLogPosition(5).setAllowDataLoss(true).build());
 
-        assertThat(driver.route(Bytes.utf8("a")).orElseThrow().getTerm()).isZero();
-        assertThat(driver.route(Bytes.utf8("a")).orElseThrow().hasLeader()).isFalse();
+        assertThat(driver.routes().route(Bytes.utf8("a")).orElseThrow().getTerm()).isZero();
+        assertThat(driver.routes().route(Bytes.utf8("a")).orElseThrow().hasLeader()).isFalse();
     }
 
     @Test
@@ -274,8 +277,8 @@ class StoreReplacementTest {
                         .setClusterId(driver.clusterId())
                         .setRegion(region)
                         .setLeader(region.getPeers(1));
-        assertThat(driver.regionHeartbeat(old.build()).hasReplace()).isFalse();
-        assertThat(driver.regionHeartbeat(old.setTerm(2).build()).hasReplace()).isTrue();
+        assertThat(driver.regionHeartbeats().process(old.build()).hasReplace()).isFalse();
+        assertThat(driver.regionHeartbeats().process(old.setTerm(2).build()).hasReplace()).isTrue();
     }
 
     @Test
@@ -294,18 +297,19 @@ class StoreReplacementTest {
         registerNew(4, "127.0.0.1:3");
         advanceWithHeartbeatsFrom(1, 2, 4);
 
-        assertThatThrownBy(() -> driver.storeHeartbeat(heartbeat(driver.clusterId(), 3)))
+        assertThatThrownBy(() -> driver.storeHeartbeats().process(heartbeat(driver.clusterId(), 3)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage(
                         "store 3 missed its heartbeats and was replaced by store 4 at"
                                 + " 127.0.0.1:3; restart it at a different address and"
                                 + " keep its data directory");
-        assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
+        assertThat(driver.registry().store(3).getState())
+                .isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThat(report(region).getReplace().getRemove()).isEqualTo(region.getPeers(2));
 
         registerNew(3, "127.0.0.1:9");
-        driver.storeHeartbeat(heartbeat(driver.clusterId(), 3));
-        assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_UP);
+        driver.storeHeartbeats().process(heartbeat(driver.clusterId(), 3));
+        assertThat(driver.registry().store(3).getState()).isEqualTo(StoreState.STORE_STATE_UP);
     }
 
     @Test
@@ -324,7 +328,7 @@ class StoreReplacementTest {
         assertThat(registerNew(3, "127.0.0.1:9")).isEqualTo(3);
         advanceWithHeartbeatsFrom(1, 2, 4);
         assertThat(report(region).hasReplace()).isFalse();
-        assertThat(driver.store(3).getReplacedBy()).isZero();
+        assertThat(driver.registry().store(3).getReplacedBy()).isZero();
         assertThat(addressOf(3)).isEqualTo("127.0.0.1:9");
         assertThat(addressOf(4)).isEqualTo("127.0.0.1:3");
     }
@@ -348,7 +352,7 @@ class StoreReplacementTest {
 
         assertThat(replace.getRemove()).isEqualTo(successor);
         assertThat(replace.getAdd().getStoreId()).isEqualTo(3);
-        assertThat(driver.store(3).getReplacedBy()).isZero();
+        assertThat(driver.registry().store(3).getReplacedBy()).isZero();
     }
 
     @Test

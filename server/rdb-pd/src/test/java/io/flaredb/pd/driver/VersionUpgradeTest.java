@@ -30,7 +30,8 @@ class VersionUpgradeTest {
 
     private static RegisterStoreResponse register(PdNode pd, int store, NodeVersion version) {
         return pd.leader()
-                .registerStore(
+                .registry()
+                .register(
                         Requests.register(new UUID(0, store), "host:" + store).toBuilder()
                                 .setVersion(version)
                                 .build());
@@ -51,7 +52,7 @@ class VersionUpgradeTest {
         try (PdNode pd = open(NEW)) {
             assertThat(pd.leader().checkpoint().getClusterVersion())
                     .isEqualTo(ClusterVersion.LATEST);
-            assertThat(pd.leader().store(1).getVersion()).isEqualTo(NEW);
+            assertThat(pd.leader().registry().store(1).getVersion()).isEqualTo(NEW);
             for (int store : new int[] {1, 3}) {
                 assertThatThrownBy(() -> register(pd, store, OLD))
                         .isInstanceOf(PlacementDriverException.FailedPrecondition.class)
@@ -68,10 +69,10 @@ class VersionUpgradeTest {
         try (PdNode pd = open(NEW)) {
             var heartbeat =
                     Requests.heartbeat(pd.clusterId(), 1).toBuilder().setVersion(NEW).build();
-            pd.leader().storeHeartbeat(heartbeat);
+            pd.leader().storeHeartbeats().process(heartbeat);
             pd.leader().versionUpgrade().attempt(() -> Map.of(pd.memberId(), NEW));
 
-            assertThat(pd.leader().storeHeartbeat(heartbeat).getClusterVersion())
+            assertThat(pd.leader().storeHeartbeats().process(heartbeat).getClusterVersion())
                     .isEqualTo(ClusterVersion.LATEST);
         }
     }
@@ -119,7 +120,7 @@ class VersionUpgradeTest {
             assertThat(pd.state().clusterVersion()).isEqualTo(ClusterVersion.OLDEST);
             var heartbeat =
                     Requests.heartbeat(pd.clusterId(), 1).toBuilder().setVersion(OLD).build();
-            assertThatThrownBy(() -> pd.leader().storeHeartbeat(heartbeat))
+            assertThatThrownBy(() -> pd.leader().storeHeartbeats().process(heartbeat))
                     .isInstanceOf(PlacementDriverException.AddressTaken.class)
                     .hasMessageContaining("run a newer release");
         }
@@ -130,7 +131,7 @@ class VersionUpgradeTest {
         try (PdNode pd = openWithOldStore()) {
             var embedded = Requests.register(new UUID(0, 2), "").toBuilder().setVersion(NEW);
 
-            assertThat(pd.leader().registerStore(embedded.build()).getClusterVersion())
+            assertThat(pd.leader().registry().register(embedded.build()).getClusterVersion())
                     .isEqualTo(ClusterVersion.OLDEST);
         }
     }

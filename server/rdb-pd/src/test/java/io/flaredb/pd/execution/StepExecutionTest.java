@@ -97,7 +97,7 @@ class StepExecutionTest {
                     .filter(peer -> !running.contains(peer.getStoreId()))
                     .forEach(peer -> heartbeat.addUnresponsivePeerIds(peer.getId()));
             error = "";
-            RegionHeartbeatResponse response = driver.regionHeartbeat(heartbeat.build());
+            RegionHeartbeatResponse response = driver.regionHeartbeats().process(heartbeat.build());
             if (isBusy) {
                 assertThat(response).isEqualTo(RegionHeartbeatResponse.getDefaultInstance());
             } else {
@@ -159,11 +159,12 @@ class StepExecutionTest {
         void split(String key, boolean autoMerge) {
             ByteString start = ByteString.copyFromUtf8(key);
             var ids =
-                    driver.allocateSplit(
-                            AllocateSplitRequest.newBuilder()
-                                    .setRegion(region)
-                                    .setSplitKey(start)
-                                    .build());
+                    driver.splits()
+                            .allocate(
+                                    AllocateSplitRequest.newBuilder()
+                                            .setRegion(region)
+                                            .setSplitKey(start)
+                                            .build());
             Region next = Requests.atVersion(region.getEpoch().getVersion() + 1, region);
             region = next.toBuilder().setEndKey(start).build();
             regions.add(
@@ -197,9 +198,10 @@ class StepExecutionTest {
     private void start(int stores, String... splitKeys) {
         for (int store = 1; store <= stores; store++) {
             addStore(store);
-            driver.bootstrap(bootstrap(driver.clusterId(), store, 3, splitKeys));
+            driver.registry().bootstrap(bootstrap(driver.clusterId(), store, 3, splitKeys));
         }
-        driver.scanRegions(KeyRange.ALL, 100)
+        driver.routes()
+                .scan(KeyRange.ALL, 100)
                 .forEach(route -> regions.add(new SimulatedRegion(route.getRegion())));
         run(12);
     }
@@ -231,7 +233,7 @@ class StepExecutionTest {
     }
 
     private void addStore(long id) {
-        driver.registerStore(register(new UUID(id, id), "127.0.0.1:" + id));
+        driver.registry().register(register(new UUID(id, id), "127.0.0.1:" + id));
         running.add(id);
     }
 
@@ -243,13 +245,14 @@ class StepExecutionTest {
                 if (store == 1) {
                     request.getStatsBuilder().addAllInconsistencies(findings);
                 }
-                driver.storeHeartbeat(
-                        request.setStalled(stalled.contains(store))
-                                .setCatchingUp(catchingUp.contains(store))
-                                .build());
+                driver.storeHeartbeats()
+                        .process(
+                                request.setStalled(stalled.contains(store))
+                                        .setCatchingUp(catchingUp.contains(store))
+                                        .build());
             }
             List.copyOf(regions).forEach(SimulatedRegion::tick);
-            driver.recordEvents();
+            driver.events().record();
         }
     }
 
@@ -279,12 +282,13 @@ class StepExecutionTest {
         start(4);
         running.remove(3L);
         run(DOWN_SECONDS);
-        assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
+        assertThat(driver.registry().store(3).getState())
+                .isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThat(steps()).isEmpty();
 
         run(5);
 
-        assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DOWN);
+        assertThat(driver.registry().store(3).getState()).isEqualTo(StoreState.STORE_STATE_DOWN);
         assertThat(changes).containsExactly("add 4", "remove 3");
         assertThat(steps()).isEmpty();
     }
@@ -343,7 +347,7 @@ class StepExecutionTest {
         run(DOWN_SECONDS + 6);
         failOver();
 
-        assertThat(driver.events())
+        assertThat(driver.events().list())
                 .map(EventRecord::getMessage)
                 .containsSubsequence(
                         "store 1 at 127.0.0.1:1 has joined the cluster",
@@ -360,16 +364,18 @@ class StepExecutionTest {
         var heartbeat =
                 heartbeat(driver.clusterId(), 1).toBuilder()
                         .setStats(StoreStats.newBuilder().setCapacityBytes(1).setWritable(true));
-        driver.storeHeartbeat(heartbeat.build());
+        driver.storeHeartbeats().process(heartbeat.build());
         MetadataStore metadata = node.leaderTerm().metadata();
         ClusterState state = metadata.current();
         List<EventRecord> events = metadata.events();
 
-        driver.storeHeartbeat(
-                heartbeat
-                        .setTraffic(StoreTraffic.newBuilder().setDurationMs(2_000).setReads(9))
-                        .build());
-        driver.recordEvents();
+        driver.storeHeartbeats()
+                .process(
+                        heartbeat
+                                .setTraffic(
+                                        StoreTraffic.newBuilder().setDurationMs(2_000).setReads(9))
+                                .build());
+        driver.events().record();
 
         assertThat(metadata.current()).isSameAs(state);
         assertThat(metadata.events()).isSameAs(events);
@@ -398,7 +404,7 @@ class StepExecutionTest {
                 .containsExactly("the disk is full");
         run(10);
         assertThat(changes).containsExactly("add 5", "remove 3");
-        assertThat(driver.events())
+        assertThat(driver.events().list())
                 .filteredOn(EventRecord::getWarning)
                 .map(EventRecord::getMessage)
                 .singleElement()
@@ -426,17 +432,19 @@ class StepExecutionTest {
                 .hasMessageContaining("cannot decommission store 1: replicas is 3");
         assertThatThrownBy(() -> driver.scheduling().decommission(9))
                 .isInstanceOf(PlacementDriverException.NotFound.class);
-        assertThat(driver.store(1).getLifecycle()).isEqualTo(StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
+        assertThat(driver.registry().store(1).getLifecycle())
+                .isEqualTo(StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
 
         addStore(4);
         driver.scheduling().decommission(1);
-        assertThat(driver.store(1).getLifecycle())
+        assertThat(driver.registry().store(1).getLifecycle())
                 .isEqualTo(StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING);
         assertThatThrownBy(() -> driver.scheduling().decommission(2))
                 .isInstanceOf(PlacementDriverException.FailedPrecondition.class);
         failOver();
         runUntil(() ->
-                driver.store(1).getLifecycle() == StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED);
+                driver.registry().store(1).getLifecycle()
+                        == StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED);
         run(15);
         assertThat(regions)
                 .allSatisfy(region ->
@@ -484,12 +492,14 @@ class StepExecutionTest {
         nanos.addAndGet(Duration.ofSeconds(1).toNanos());
 
         var _ =
-                driver.regionHeartbeats(
-                        regions.stream()
-                                .filter(each ->
-                                        each.leader.getStoreId() == moved.leader.getStoreId())
-                                .map(each -> each.heartbeat().build())
-                                .toList());
+                driver.regionHeartbeats()
+                        .processAll(
+                                regions.stream()
+                                        .filter(each ->
+                                                each.leader.getStoreId()
+                                                        == moved.leader.getStoreId())
+                                        .map(each -> each.heartbeat().build())
+                                        .toList());
 
         assertThat(steps()).isEmpty();
     }
@@ -545,7 +555,7 @@ class StepExecutionTest {
         run(15);
 
         assertThat(changes).containsExactly("merge");
-        assertThat(driver.scanRegions(KeyRange.ALL, 9)).hasSize(2);
+        assertThat(driver.routes().scan(KeyRange.ALL, 9)).hasSize(2);
         assertThat(steps()).isEmpty();
     }
 

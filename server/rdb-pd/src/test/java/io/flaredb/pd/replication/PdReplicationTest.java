@@ -105,7 +105,7 @@ class PdReplicationTest {
 
             CompletableFuture<PlacementDriver> queued = pd.node(1).confirmLeadership();
             CompletableFuture<Long> call = CompletableFuture.supplyAsync(() -> timestamp(pd, 1));
-            assertThat(pd.node(1).leader().allocateTimestamps(1))
+            assertThat(pd.node(1).leader().timestamps().allocate(1))
                     .as("a timestamp without a confirmation")
                     .isLessThan(latest);
             assertThat(queued).isNotCompleted();
@@ -138,7 +138,7 @@ class PdReplicationTest {
             assertThat(second).isGreaterThan(first);
             assertThat(timestamp(pd, 1)).isGreaterThan(second);
             assertThat(pd.node(1).leader().allocatePeerId()).isGreaterThan(peerId);
-            assertThatThrownBy(() -> firstTerm.driver().allocateTimestamps(1))
+            assertThatThrownBy(() -> firstTerm.driver().timestamps().allocate(1))
                     .isInstanceOf(TimestampsUnavailableException.class);
             assertThatThrownBy(() -> firstTerm.driver().allocatePeerId())
                     .isInstanceOf(PlacementDriverException.NotLeader.class);

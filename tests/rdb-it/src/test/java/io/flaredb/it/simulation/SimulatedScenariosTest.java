@@ -29,7 +29,8 @@ class SimulatedScenariosTest extends SimulatedScenario {
     private void protect(String prefix) {
         cluster.pd
                 .driver()
-                .setRegionSetting(
+                .splits()
+                .set(
                         SetRegionSettingRequest.newBuilder()
                                 .setProtectPrefix(ByteString.copyFromUtf8(prefix))
                                 .build());

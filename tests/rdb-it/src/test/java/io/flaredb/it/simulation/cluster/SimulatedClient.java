@@ -207,7 +207,7 @@ public final class SimulatedClient implements ClusterClient {
         if (floor != null && RegionDescriptors.rangeOf(floor.getValue().region()).contains(key)) {
             return CompletableFuture.completedFuture(floor.getValue());
         }
-        return callPd("route lookup", pd -> pd.route(key).orElseThrow().getRegion())
+        return callPd("route lookup", pd -> pd.routes().route(key).orElseThrow().getRegion())
                 .thenApply(region -> cache(region, world.pick(region.getPeersList())));
     }
 
@@ -336,7 +336,7 @@ public final class SimulatedClient implements ClusterClient {
                 () ->
                         callPd(
                                 "timestamp",
-                                pd -> new TimestampRange(pd.allocateTimestamps(count), count)));
+                                pd -> new TimestampRange(pd.timestamps().allocate(count), count)));
     }
 
     @Override

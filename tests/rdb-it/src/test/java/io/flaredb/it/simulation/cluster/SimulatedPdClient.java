@@ -71,12 +71,12 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
 
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
-        return call(pd -> pd.registerStore(request));
+        return call(pd -> pd.registry().register(request));
     }
 
     @Override
     public BootstrapResponse bootstrap(BootstrapRequest request) {
-        return call(pd -> pd.bootstrap(request));
+        return call(pd -> pd.registry().bootstrap(request));
     }
 
     /** Replaces the figures of the real disk, which differ between runs. */
@@ -87,7 +87,7 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
                 .setCapacityBytes(DISK_BYTES)
                 .setAvailableBytes(DISK_BYTES)
                 .setUsedBytes(0);
-        return callRepeatedly(pd -> pd.storeHeartbeat(fixed.build()));
+        return callRepeatedly(pd -> pd.storeHeartbeats().process(fixed.build()));
     }
 
     @Override
@@ -102,7 +102,7 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
                         .toList();
         return callRepeatedly(pd -> {
             Map<Long, ScheduledStep> before = cluster.pd.state().steps();
-            var responses = pd.regionHeartbeats(scaled);
+            var responses = pd.regionHeartbeats().processAll(scaled);
             cluster.pd.state().steps().values().stream()
                     .filter(step -> !before.containsValue(step))
                     .forEach(this::trace);
@@ -126,7 +126,7 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
 
     @Override
     public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
-        return callRepeatedly(pd -> pd.allocateSplit(request));
+        return callRepeatedly(pd -> pd.splits().allocate(request));
     }
 
     @Override
@@ -136,11 +136,11 @@ record SimulatedPdClient(SimulatedCluster cluster, SimulatedProcess process) imp
 
     @Override
     public List<StoreStatus> stores(long clusterId) {
-        return call(PlacementDriver::stores);
+        return call(pd -> pd.registry().stores());
     }
 
     @Override
     public Optional<Region> region(long clusterId, Bytes key) {
-        return call(pd -> pd.route(key).map(RegionRoute::getRegion));
+        return call(pd -> pd.routes().route(key).map(RegionRoute::getRegion));
     }
 }

@@ -53,7 +53,7 @@ final class PrefixProtection {
 
     private boolean send(String verb, ByteString prefix, SetRegionSettingRequest.Builder request) {
         try {
-            cluster.pd.driver().setRegionSetting(request.build());
+            cluster.pd.driver().splits().set(request.build());
         } catch (PlacementDriverException e) {
             return false;
         }
