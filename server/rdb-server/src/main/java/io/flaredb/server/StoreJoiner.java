@@ -10,55 +10,64 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.version.ClusterVersion;
-import io.flaredb.server.cluster.ClusterClient;
+import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Joins a store to a cluster: it registers the store, bootstraps a new one, and creates the {@link
- * StoreRuntime}. It holds the state that joining produces. Thread-safe, except that {@link
- * StoreNode} must serialize the calls of {@link #join}.
+ * Joins a store to a cluster: it registers the store and bootstraps a new one. It holds the store's
+ * identity. Thread-safe, except that the caller must serialize the calls of {@link #join}.
  */
 final class StoreJoiner {
     private static final Logger log = LoggerFactory.getLogger(StoreJoiner.class);
 
-    private final StoreNode node;
     private final StorageEngine engine;
     private final StoreOptions options;
+    private final ClusterVersion clusterVersion;
+    private final PolicyFile policy;
+    private final ServiceDirectory services;
 
     /**
      * Identifies this process to the placement driver, which rejects requests for this store from
      * any other sender, including a process that uses a copy of the data directory.
      */
-    final long incarnation;
+    private final long incarnation;
 
     private volatile StoreIdentity identity;
     private volatile StoreIdentity assignedIdentity; // has the IDs from the first registration on
-    private volatile @Nullable StoreRuntime runtime;
-    private volatile @Nullable ClusterClient cluster;
 
-    StoreJoiner(StoreNode node, StorageEngine engine, StoreOptions options, StoreIdentity stored) {
-        this.node = node;
+    StoreJoiner(
+            StorageEngine engine,
+            StoreOptions options,
+            StoreIdentity stored,
+            ClusterVersion clusterVersion,
+            PolicyFile policy,
+            ServiceDirectory services) {
         this.engine = engine;
         this.options = options;
+        this.clusterVersion = clusterVersion;
+        this.policy = policy;
+        this.services = services;
         this.identity = stored;
         this.assignedIdentity = stored;
         this.incarnation = options.environment().scheduler().random().nextLong(1, Long.MAX_VALUE);
     }
 
-    /** Implements {@link StoreNode#join(PdClient, ClusterClient, String)}. */
-    int join(PdClient pd, ClusterClient client, String address, StoreTransport.Factory transport) {
+    /**
+     * Returns 0 if the store has joined, or else the number of stores that bootstrap still needs.
+     */
+    int join(PdClient pd, String address) {
         // A disk may have been mounted over the directory since the last attempt.
         engine.checkDirectoryNotReplaced();
         StoreIdentity stored = identity;
-        RegisterStoreResponse registered = pd.register(registration(address).build());
+        RegisterStoreResponse registered = pd.register(registration(address));
         StoreIdentity joined =
                 new StoreIdentity(
                         ProcessRole.STORE,
@@ -72,7 +81,7 @@ final class StoreJoiner {
                     "the cluster version is %d, and this release serves from version %d; stop all nodes of the older release, and start them with this one"
                             .formatted(version, ClusterVersion.OLDEST));
         }
-        node.clusterVersion.raiseTo(version);
+        clusterVersion.raiseTo(version);
         if (!joined.equals(stored)) {
             if (stored.storeId() != 0) { // under another ID, the store would delete its replicas
                 throw PdException.rejected(
@@ -100,26 +109,12 @@ final class StoreJoiner {
             engine.writeIdentity(joined); // last, so that an interrupted join is retried
             identity = joined;
         }
-        node.policy.update(joined.clusterId(), registered.getPolicy());
-        node.services.load(joined.storeId(), () -> pd.stores(joined.clusterId()));
-        client.bindTo(joined.clusterId());
-        cluster = client;
-        runtime = new StoreRuntime(node, pd, address, transport);
+        policy.update(joined.clusterId(), registered.getPolicy());
+        services.load(joined.storeId(), () -> pd.stores(joined.clusterId()));
         return 0;
     }
 
-    /**
-     * Checks that the placement driver would accept this store at an address, without registering
-     * it.
-     *
-     * @return the address at which the store is registered now, or an empty string
-     * @throws PdException if it would not, or if it does not respond
-     */
-    String checkRegistration(PdClient pd, String address) {
-        return pd.register(registration(address).setDryRun(true).build()).getRegisteredAddress();
-    }
-
-    RegisterStoreRequest.Builder registration(String address) {
+    RegisterStoreRequest registration(String address) {
         StoreIdentity stored = identity;
         return RegisterStoreRequest.newBuilder()
                 .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
@@ -132,7 +127,8 @@ final class StoreJoiner {
                 .setPdCandidate(options.pdCandidate())
                 .setVersion(ClusterVersion.LOCAL)
                 .setNoReplace(!options.allowReplacement())
-                .setIncarnation(incarnation);
+                .setIncarnation(incarnation)
+                .build();
     }
 
     private BootstrapRequest bootstrapRequest(StoreIdentity joined) {
@@ -172,13 +168,7 @@ final class StoreJoiner {
         return assignedIdentity;
     }
 
-    /** Returns null until the store has joined. */
-    @Nullable StoreRuntime runtime() {
-        return runtime;
-    }
-
-    /** Returns null until the store has joined. */
-    @Nullable ClusterClient cluster() {
-        return cluster;
+    long incarnation() {
+        return incarnation;
     }
 }

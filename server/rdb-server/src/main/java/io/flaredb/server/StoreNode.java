@@ -1,5 +1,6 @@
 package io.flaredb.server;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.net.flow.Deadline;
@@ -8,6 +9,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
+import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
@@ -19,6 +21,7 @@ import io.flaredb.rpc.monitor.ServerStatus.LocalStore;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.runtime.HeapBudget;
+import io.flaredb.server.ShutdownSequence.Phase;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.admission.WriteThrottle;
@@ -69,12 +72,17 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A store without a network transport. It owns the data directory, the region peers and the {@link
@@ -86,50 +94,60 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StoreNode implements AutoCloseable {
 
+    private static final Logger log = LoggerFactory.getLogger(StoreNode.class);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
-    // StoreJoiner, StoreRuntime and StoreShutdown use the package-private fields.
-    final Path dataDir;
-    final TaskScheduler scheduler;
-    final ControlLoop loop;
-    final StorageEngine engine;
-    final StoreOptions options;
+    /** The time that shutdown allows each for writes, reads and calls to end. */
+    static final Duration STOP_GRACE = Duration.ofSeconds(10);
+
+    private final Path dataDir;
+    private final TaskScheduler scheduler;
+    private final ControlLoop loop;
+    private final StorageEngine engine;
+    private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
-    final ReadPool readPool;
-    final WriteThrottle writeThrottle;
-    final WriteAdmission writeAdmission;
+    private final ReadPool readPool;
+    private final WriteAdmission writeAdmission;
     private final RegionRouter router;
-    final LeaseMonitor leases;
-    final TransactionCoordinator transactions;
-    final SnapshotCoordinator snapshots;
-    final SnapshotParticipant snapshotSteps;
-    final TrafficMeter traffic;
+    private final LeaseMonitor leases;
+    private final TransactionCoordinator transactions;
+    private final SnapshotCoordinator snapshots;
+    private final SnapshotParticipant snapshotSteps;
+    private final TrafficMeter traffic;
     private final NamespaceGuard namespaceGuard;
     private final KvHandler handler;
-    final HistoryRetention historyRetention;
-    final WatchHandler watches;
-    final PolicyFile policy;
-    final ClusterVersion clusterVersion = new ClusterVersion(this::raiseFormatFor);
-    final ServiceDirectory services;
+    private final HistoryRetention historyRetention;
+    private final WatchHandler watches;
+    private final PolicyFile policy;
+    private final ClusterVersion clusterVersion = new ClusterVersion(this::raiseFormatFor);
+    private final ServiceDirectory services;
+    private final StoreJoiner joiner;
+    private final ShutdownSequence shutdown;
 
-    final StoreJoiner joiner;
-    private final StoreShutdown shutdown = new StoreShutdown(this);
-    volatile boolean failed;
+    // Null until the store has joined.
+    private volatile @Nullable ClusterClient cluster;
+    private volatile @Nullable StoreRuntime runtime;
+
+    private volatile boolean failed;
+    private volatile boolean drained;
 
     private StoreNode(
             Path dataDir,
             StorageEngine engine,
             StoreIdentity identity,
             StoreOptions options,
+            ShutdownSequence shutdown,
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
+        this.shutdown = shutdown;
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
         this.scheduler = options.environment().scheduler();
         this.loop = new ControlLoop(scheduler, "control", this::fail);
+        shutdown.add(Phase.CONTROL, loop::close);
         this.services = new ServiceDirectory(scheduler, this::triggerHeartbeat);
-        this.joiner = new StoreJoiner(this, engine, options, identity);
+
         ClusterVersion.registerGauge(
                 options.environment().meterRegistry(), "store", clusterVersion::get);
         this.policy =
@@ -139,23 +157,21 @@ public final class StoreNode implements AutoCloseable {
                         identity.clusterId(),
                         engine::checkDirectoryNotReplaced,
                         options.environment().accessControl());
+        shutdown.add(Phase.STORAGE, policy::close);
+        this.joiner = new StoreJoiner(engine, options, identity, clusterVersion, policy, services);
         if (options.environment().meterRegistry() != ServerEnvironment.NO_METRICS) {
             PolicyReceiver.registerGauge(
                     options.environment().meterRegistry(), "store", policy::revision);
         }
         this.readPool = new ReadPool(scheduler, options.readLimits());
+        shutdown.add(Phase.REQUESTS, () -> readPool.drain(STOP_GRACE));
+        shutdown.add(Phase.READ_THREADS, readPool::close);
         options.environment()
                 .newMetricGroup()
                 .gauge(
                         "flaredb.reads.expensive",
                         "Expensive reads that are running or waiting for their turn",
                         readPool::expensiveReads);
-        this.writeThrottle =
-                new WriteThrottle(
-                        scheduler,
-                        engine::compactionBacklog,
-                        options.environment().newMetricGroup());
-        this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =
                 new HistoryRetention(
@@ -166,6 +182,7 @@ public final class StoreNode implements AutoCloseable {
                         options.environment().clock().wallClock(),
                         options.environment().newMetricGroup(),
                         onFatal);
+        shutdown.add(Phase.STORAGE, historyRetention::close);
         this.transactions =
                 new TransactionCoordinator(
                         loop,
@@ -175,6 +192,7 @@ public final class StoreNode implements AutoCloseable {
                         this::cluster,
                         options.environment().newMetricGroup(),
                         onFatal);
+        shutdown.add(Phase.REQUESTS, transactions::close);
         this.watches =
                 new WatchHandler(
                         engine,
@@ -184,6 +202,7 @@ public final class StoreNode implements AutoCloseable {
                         options.watchLimits(),
                         options.environment(),
                         onFatal);
+        shutdown.add(Phase.STORAGE, watches::close);
         Consistency readConsistency =
                 options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX;
         this.leases =
@@ -197,9 +216,11 @@ public final class StoreNode implements AutoCloseable {
                         options.leaseReleaseBytes(),
                         options.environment().newMetricGroup(),
                         onFatal);
+        shutdown.add(Phase.REQUESTS, leases::close);
         this.snapshots =
                 new SnapshotCoordinator(
                         loop, router, this::cluster, options.environment().newMetricGroup());
+        shutdown.add(Phase.CONTROL, snapshots::close);
         this.snapshotSteps =
                 new SnapshotParticipant(
                         scheduler,
@@ -208,6 +229,14 @@ public final class StoreNode implements AutoCloseable {
                         this::regions,
                         readPool,
                         options.environment().newMetricGroup());
+        shutdown.add(Phase.STORAGE, snapshotSteps::close);
+        WriteThrottle writeThrottle =
+                new WriteThrottle(
+                        scheduler,
+                        engine::compactionBacklog,
+                        options.environment().newMetricGroup());
+        shutdown.add(Phase.REQUESTS, writeThrottle::close);
+        this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.traffic = new TrafficMeter(options.environment().clock()::nanoTime);
         traffic.addLimitMeters(options.environment().newMetricGroup());
         this.namespaceGuard =
@@ -241,6 +270,8 @@ public final class StoreNode implements AutoCloseable {
     public static StoreNode open(Path dataDir, StoreOptions options, Consumer<Throwable> onFatal) {
         BanDetector.checkNotBanned(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
+        ShutdownSequence shutdown = new ShutdownSequence();
+        shutdown.add(Phase.STORAGE, engine::close);
         try {
             Format16Migration.run(engine);
             engine.raiseFormat(StoreFormat.BASELINE);
@@ -255,9 +286,9 @@ public final class StoreNode implements AutoCloseable {
                 engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, uuid, 0, 0));
             }
             return new StoreNode(
-                    dataDir, engine, engine.identity().orElseThrow(), options, onFatal);
+                    dataDir, engine, engine.identity().orElseThrow(), options, shutdown, onFatal);
         } catch (RuntimeException | Error e) {
-            engine.close();
+            shutdown.close();
             throw e;
         }
     }
@@ -279,12 +310,52 @@ public final class StoreNode implements AutoCloseable {
     /** Like {@link #join(PdClient, ClusterClient, String)}, with another transport. */
     public synchronized int join(
             PdClient pd, ClusterClient client, String address, StoreTransport.Factory transport) {
-        return joiner.join(pd, client, address, transport);
+        int missingStores = joiner.join(pd, address);
+        if (missingStores == 0) {
+            client.bindTo(identity().clusterId());
+            cluster = client;
+            var base =
+                    new StoreRuntime.Base(
+                            dataDir,
+                            options,
+                            engine,
+                            loop,
+                            clusterVersion,
+                            policy,
+                            services,
+                            traffic,
+                            historyRetention,
+                            leases,
+                            transactions.lockWaits(),
+                            namespaceGuard,
+                            this::fail);
+            runtime =
+                    new StoreRuntime(
+                            base,
+                            identity(),
+                            joiner.incarnation(),
+                            pd,
+                            address,
+                            transport,
+                            shutdown);
+            shutdown.add(Phase.CONTROL, this::drain);
+        }
+        return missingStores;
+    }
+
+    /** Returns the request with which this store registers at an address. */
+    RegisterStoreRequest registration(String address) {
+        return joiner.registration(address);
+    }
+
+    /** Starts to include the process's CPU and memory usage in the heartbeats. */
+    void reportProcessUsage() {
+        requireRuntime().heartbeatTask.reportProcessUsage();
     }
 
     /** Tells the placement driver, with the next heartbeats, whether replicas are catching up. */
     void setCatchingUp(boolean value) {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         if (current != null) {
             current.heartbeatTask.setCatchingUp(value);
         }
@@ -300,7 +371,7 @@ public final class StoreNode implements AutoCloseable {
         }
     }
 
-    void fail(Throwable reason) {
+    private void fail(Throwable reason) {
         failed = true;
         onFatal.accept(reason);
     }
@@ -372,7 +443,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the replicas on this store. Empty until the store has started. */
     public Collection<RegionPeer> regions() {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         return current == null ? List.of() : current.regions.all();
     }
 
@@ -408,7 +479,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the state that the store knows without the placement driver. */
     LocalStore localStatus() {
-        boolean started = joiner.runtime() != null;
+        boolean started = runtime != null;
         List<RegionPeer> running = List.copyOf(regions());
         List<LocalReplica> replicas =
                 started
@@ -470,7 +541,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the unresolved findings of this store's consistency checks. */
     public List<Inconsistency> inconsistencies() {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         return current == null ? List.of() : current.consistency.findings();
     }
 
@@ -510,7 +581,7 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private void triggerHeartbeat() {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         if (current != null) {
             current.heartbeats.trigger();
         }
@@ -528,7 +599,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the client for requests to any region, and for timestamps. */
     public ClusterClient cluster() {
-        return Objects.requireNonNull(joiner.cluster(), "the store has not joined a cluster yet");
+        return Objects.requireNonNull(cluster, "the store has not joined a cluster yet");
     }
 
     /**
@@ -597,27 +668,60 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private @Nullable PeerRegistry peersIfJoined() {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         return current == null ? null : current.regions;
     }
 
     StoreRuntime requireRuntime() {
-        StoreRuntime current = joiner.runtime();
+        StoreRuntime current = runtime;
         if (current == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");
         }
         return current;
     }
 
-    /** Prepares for shutdown while the store still serves; see {@link StoreShutdown#drain}. */
+    /**
+     * Prepares for shutdown. While it still serves, the store aborts the additions of replicas,
+     * which would prevent the transfers, and finishes the snapshots that it is opening. Then new
+     * writes are rejected with {@code ServerIsBusy} until leadership has moved, and then with
+     * {@code NotLeader}. The method waits up to one election timeout for the leadership transfers,
+     * and up to 10 s for in-flight writes. A store that has failed skips all waits. Idempotent.
+     */
     public void drain() {
-        shutdown.drain();
+        StoreRuntime current = runtime;
+        if (current == null || failed || drained) {
+            writeAdmission.close();
+            return;
+        }
+        drained = true;
+        Duration election = options.electionTimeout();
+        await("aborting new replicas", current.abortAdditions(), election.multipliedBy(3));
+        await("opening read snapshots", snapshots.drain(), election.multipliedBy(3));
+        writeAdmission.close();
+        await("logging the region time", current.expiry.tickAll(), election);
+        await("leadership transfer", current.transferAllLeadership(), election);
+        long deadlineNanos = scheduler.nanoTime() + STOP_GRACE.toNanos();
+        while (!writeAdmission.isIdle()) {
+            if (scheduler.nanoTime() - deadlineNanos >= 0) {
+                log.warn("writes are still in flight after {}; continuing shutdown", STOP_GRACE);
+                return;
+            }
+            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
+        }
+    }
+
+    private static void await(String step, Future<?> done, Duration timeout) {
+        try {
+            Uninterruptibles.getUninterruptibly(done, timeout);
+        } catch (ExecutionException | TimeoutException e) {
+            log.info("{} did not complete for all regions: {}", step, e.toString());
+        }
     }
 
     /**
      * Transfers leadership, waits for accepted writes and reads, stops the peers and closes the
-     * data directory. Reads that have not started after {@link StoreShutdown#STOP_GRACE} are
-     * dropped without a response.
+     * data directory. Reads that have not started after {@link #STOP_GRACE} are dropped without a
+     * response.
      */
     @Override
     public synchronized void close() {

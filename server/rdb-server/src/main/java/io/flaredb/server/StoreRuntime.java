@@ -14,6 +14,7 @@ import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.runtime.HeapBudget;
+import io.flaredb.server.ShutdownSequence.Phase;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.DescriptorSync;
@@ -23,6 +24,7 @@ import io.flaredb.server.change.ReplicaFlusher;
 import io.flaredb.server.change.ReplicaReconciler;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.checkpoint.DisputeFiles;
+import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.clock.StoreClocks;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.consistency.ConsistencyChecker;
@@ -31,12 +33,16 @@ import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.expiry.KeyDeadlineSource;
+import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseDeadlineSource;
+import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -44,10 +50,12 @@ import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.server.stall.StallDetector;
+import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.micrometer.core.instrument.Counter;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -72,43 +80,69 @@ final class StoreRuntime {
     final RegionRecoverer recoverer;
     final BanDetector banDetector;
     final ConsistencyChecker consistency;
-    private final DisputeFiles disputeFiles;
+
     final ExpiryScheduler expiry;
 
+    /** The parts that exist before the store joins a cluster, and on which the runtime builds. */
+    record Base(
+            Path dataDir,
+            StoreOptions options,
+            StorageEngine engine,
+            ControlLoop loop,
+            ClusterVersion clusterVersion,
+            PolicyFile policy,
+            ServiceDirectory services,
+            TrafficMeter traffic,
+            HistoryRetention historyRetention,
+            LeaseMonitor leases,
+            LockWaitQueue lockWaits,
+            NamespaceGuard namespaceGuard,
+            Consumer<Throwable> onFatal) {}
+
     /**
-     * Creates the components without starting them.
+     * Creates the components without starting them, and registers them for shutdown.
      *
      * @param address the store's advertised address
      */
-    StoreRuntime(StoreNode node, PdClient pd, String address, StoreTransport.Factory transports) {
-        ControlLoop loop = node.loop;
-        StorageEngine engine = node.engine;
-        StoreIdentity self = node.identity();
-        StoreOptions options = node.options;
+    StoreRuntime(
+            Base base,
+            StoreIdentity self,
+            long incarnation,
+            PdClient pd,
+            String address,
+            StoreTransport.Factory transports,
+            ShutdownSequence shutdown) {
+        ControlLoop loop = base.loop();
+        StorageEngine engine = base.engine();
+
+        StoreOptions options = base.options();
         ServerEnvironment environment = options.environment();
-        Consumer<Throwable> onFatal = node::fail;
+        Consumer<Throwable> onFatal = base.onFatal();
         StoreAddressCache addresses = new StoreAddressCache();
         addresses.update(pd.stores(self.clusterId()));
         StoreTransport transport = transports.open(self, addresses);
         host = transport.raft();
+        shutdown.add(Phase.REPLICAS, host::close);
         heartbeats = new HeartbeatScheduler(environment.scheduler(), options.heartbeatInterval());
+        shutdown.add(Phase.HEARTBEATS, heartbeats::close);
         StoreAdminClient storeAdmin = transport.admin();
         changes = new ChangeContext(loop, storeAdmin, options.electionTimeout());
         confChanges =
                 new ConfChangeCoordinator(
-                        changes, () -> pd.allocatePeerId(self.clusterId()), node.namespaceGuard());
+                        changes, () -> pd.allocatePeerId(self.clusterId()), base.namespaceGuard());
         regions =
                 new PeerRegistry(
                         loop,
                         engine,
                         self.storeId(),
                         host,
-                        node.historyRetention,
+                        base.historyRetention(),
                         newSessionCache(environment.newMetricGroup()),
                         environment.clock(),
-                        new StoreClocks(environment, node.clusterVersion),
-                        node.leases::onRegionChanged,
+                        new StoreClocks(environment, base.clusterVersion()),
+                        base.leases()::onRegionChanged,
                         onFatal);
+        shutdown.add(Phase.REPLICAS, regions::close);
         lifecycle = new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);
         verifier = new MembershipVerifier(changes, self.storeId(), regions, lifecycle);
         rangeChanges =
@@ -128,13 +162,15 @@ final class StoreRuntime {
                         new ChangeContext(watchdog, storeAdmin, options.electionTimeout()),
                         engine,
                         regions::all);
+        shutdown.add(Phase.CONTROL, stallDetector::close);
         recoverer = new RegionRecoverer(engine, regions, lifecycle, environment);
         banDetector =
                 new BanDetector(
-                        node.dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
-        disputeFiles =
+                        base.dataDir(), self.storeId(), regions, storeAdmin::lostStores, onFatal);
+        DisputeFiles disputeFiles =
                 new DisputeFiles(
-                        environment.scheduler(), node.dataDir, engine::checkDirectoryNotReplaced);
+                        environment.scheduler(), base.dataDir(), engine::checkDirectoryNotReplaced);
+        shutdown.add(Phase.REPLICAS, disputeFiles::close);
         consistency =
                 new ConsistencyChecker(
                         loop,
@@ -150,14 +186,14 @@ final class StoreRuntime {
                 new HeartbeatTask(
                         new HeartbeatTask.Store(
                                 self,
-                                node.joiner.incarnation,
-                                node.clusterVersion,
+                                incarnation,
+                                base.clusterVersion(),
                                 address,
                                 engine,
-                                node.policy,
+                                base.policy(),
                                 pd,
                                 addresses,
-                                node.services,
+                                base.services(),
                                 regions,
                                 confChanges,
                                 rangeChanges,
@@ -167,7 +203,7 @@ final class StoreRuntime {
                                 recoverer,
                                 banDetector,
                                 consistency::findings,
-                                node.traffic,
+                                base.traffic(),
                                 options.sessionTtl(),
                                 environment,
                                 onFatal));
@@ -182,14 +218,19 @@ final class StoreRuntime {
                                                 region -> !region.unresponsivePeerIds().isEmpty()),
                         options.heartbeatInterval().dividedBy(2),
                         environment.meterRegistry());
+        shutdown.add(Phase.REPLICAS, compactor::close);
         expiry =
                 new ExpiryScheduler(
                         environment.scheduler(),
                         engine,
                         regions,
-                        deadlineSources(engine, node.transactions.lockWaits(), node.clusterVersion),
+                        deadlineSources(engine, base.lockWaits(), base.clusterVersion()),
                         environment.newMetricGroup(),
                         onFatal);
+        shutdown.add(Phase.REPLICAS, expiry::close);
+        // Closes first in its phase, because its disk work in flight still starts and stops
+        // replicas.
+        shutdown.add(Phase.REPLICAS, lifecycle::close);
     }
 
     private static SessionCache newSessionCache(MetricGroup metrics) {
@@ -287,15 +328,5 @@ final class StoreRuntime {
                                 region.isLeader() && region.descriptor().getPeersCount() > 1)
                         .map(confChanges::transferLeaderToAnyPeer)
                         .toArray(CompletableFuture<?>[]::new));
-    }
-
-    /** Stops the replicas. */
-    void close() {
-        lifecycle.close();
-        expiry.close();
-        compactor.close();
-        disputeFiles.close();
-        regions.close();
-        host.close();
     }
 }

@@ -167,7 +167,7 @@ public final class StoreServer implements AutoCloseable {
                             requested.listen(),
                             options.environment(),
                             services,
-                            StoreShutdown.STOP_GRACE,
+                            StoreNode.STOP_GRACE,
                             loops);
             server.memory().onRejection(node.requestErrors()::reject);
         } catch (RuntimeException e) {
@@ -207,7 +207,7 @@ public final class StoreServer implements AutoCloseable {
                         node.policy(),
                         pd,
                         () -> node.identity().clusterId(),
-                        () -> node.joiner.registration(address().toString()).build(),
+                        () -> node.registration(address().toString()),
                         node::storedRegions,
                         options.environment().clock()));
         cluster =
@@ -337,7 +337,8 @@ public final class StoreServer implements AutoCloseable {
                 .map(StoreStatus::getStore)
                 .filter(store -> store.getId() == node.identity().storeId())
                 .forEach(store -> checkNotRunningAt(store.getAddress()));
-        String registered = node.joiner.checkRegistration(pd, address().toString());
+        var dryRun = node.registration(address().toString()).toBuilder().setDryRun(true);
+        String registered = pd.register(dryRun.build()).getRegisteredAddress();
         checkNotRunningAt(registered);
         return registered.equals(address().toString());
     }
@@ -418,7 +419,7 @@ public final class StoreServer implements AutoCloseable {
         server.add(checkingTargetHost(node.replication(), address()));
         server.add(checkingTargetHost(node.newRegionService(), address()));
         server.add(checkingTargetHost(storeService, address()));
-        node.requireRuntime().heartbeatTask.reportProcessUsage();
+        node.reportProcessUsage();
         node.start();
         node.detectStalls(loops);
         server.setHealthCondition(
