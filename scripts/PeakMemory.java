@@ -1,3 +1,6 @@
+// The program of peak-memory.sh. Arguments: the launcher, the data directory, the log directory,
+// MiB, nodes, seconds and the loads.
+
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -16,36 +19,20 @@ import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusException;
 import io.grpc.StatusRuntimeException;
-import java.io.IOException;
-import java.net.ServerSocket;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.time.Duration;
-import java.time.Instant;
-import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
-import java.util.function.BiConsumer;
-import java.util.function.IntConsumer;
-import java.util.stream.Collectors;
-import java.util.stream.IntStream;
-import java.util.stream.Stream;
 
-/**
- * The program of peak-memory.sh. Arguments: the launcher, the data directory, the log directory,
- * MiB, nodes, seconds and the loads. An instance runs one load.
- */
-class PeakMemory {
+void main(String[] args) throws Exception {
+    Runtime.getRuntime()
+            .addShutdownHook(new Thread(
+                    () -> ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly)));
+    boolean passed = true;
+    for (String load : List.of(args).subList(6, args.length)) {
+        passed &= new LoadRun(args, load).run();
+    }
+    System.exit(passed ? 0 : 1);
+}
+
+/** Runs one load on a new cluster. */
+static final class LoadRun {
     static final int CLIENTS = 8;
     static final int MAX_VALUE_BYTES = 4 << 20;
     static final int ETCD_VALUE_BYTES = 1_400 << 10;
@@ -72,7 +59,7 @@ class PeakMemory {
     final AtomicLong peakKib = new AtomicLong();
     volatile boolean hasNodeExited;
 
-    PeakMemory(String[] args, String load) {
+    LoadRun(String[] args, String load) {
         this.load = load;
         launcher = args[0];
         data = Path.of(args[1], "data");
@@ -80,17 +67,6 @@ class PeakMemory {
         mib = Integer.parseInt(args[3]);
         nodes = new Process[Integer.parseInt(args[4])];
         duration = Duration.ofSeconds(Long.parseLong(args[5]));
-    }
-
-    public static void main(String[] args) throws Exception {
-        Runtime.getRuntime()
-                .addShutdownHook(new Thread(
-                        () -> ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly)));
-        boolean passed = true;
-        for (String load : List.of(args).subList(6, args.length)) {
-            passed &= new PeakMemory(args, load).run();
-        }
-        System.exit(passed ? 0 : 1);
     }
 
     boolean run() throws Exception {
@@ -327,7 +303,7 @@ class PeakMemory {
                 "--pd-members=" + replicas));
         if (load.equals("regions")) {
             init.add(IntStream.range(1, REGIONS)
-                    .mapToObj(PeakMemory::regionStart)
+                    .mapToObj(LoadRun::regionStart)
                     .collect(Collectors.joining(",", "--initial-regions=", "")));
         }
         var command = new ProcessBuilder(init).redirectErrorStream(true).redirectOutput(logFile("init"));
