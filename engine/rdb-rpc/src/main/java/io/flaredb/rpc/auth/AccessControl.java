@@ -139,8 +139,8 @@ public final class AccessControl {
     }
 
     /**
-     * Finds the identity that a call's token or connection names. {@link #privilegesOf} must still
-     * accept it.
+     * Returns the identity that a call's token names, or else that of its connection's certificate.
+     * As with {@link #identify}, the caller must check it with {@link #privilegesOf}.
      */
     public CallerIdentity identifyCall(Attributes transport, @Nullable String authorization)
             throws StatusException {
@@ -154,7 +154,11 @@ public final class AccessControl {
         return identify(peer, authorization);
     }
 
-    /** Finds the identity that credentials name. {@link #privilegesOf} must still accept it. */
+    /**
+     * Returns the identity that a token names, or else that of the certificate. The identity may be
+     * anonymous or a user that does not exist, so the caller must check it with {@link
+     * #privilegesOf}.
+     */
     CallerIdentity identify(@Nullable PeerCertificate certificate, @Nullable String authorization)
             throws StatusException {
         if (!enabled) {

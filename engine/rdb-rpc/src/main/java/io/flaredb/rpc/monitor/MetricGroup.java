@@ -59,9 +59,10 @@ public final class MetricGroup implements AutoCloseable {
                         .register(registry));
     }
 
-    /** Adds a counter whose owner does the counting. */
+    /** Adds a counter that reads its value from {@code count}, which must never decrease. */
     public void counter(String name, String description, LongSupplier count, String... tags) {
-        // Micrometer refers to the source weakly, and to the function strongly.
+        // Micrometer holds the source only weakly. The function therefore captures count itself,
+        // which keeps it from being garbage collected.
         add(
                 FunctionCounter.builder(name, count, source -> (double) count.getAsLong())
                         .description(description)

@@ -181,13 +181,21 @@ public final class Futures {
         }
     }
 
-    /** Returns a future that completes like the given one, but on an executor. */
+    /**
+     * Returns a new future that receives the value or the failure of {@code future}. A task on
+     * {@code executor} completes it, so its dependent stages run there.
+     */
     public static <T extends @Nullable Object> CompletableFuture<T> completeOn(
             Executor executor, CompletableFuture<T> future) {
         return relay(future, executor, future.newIncompleteFuture());
     }
 
-    /** Completes {@code result} like a stage, but on an executor, and returns it. */
+    /**
+     * Passes the value or the failure of {@code stage} to {@code result}. A task on {@code
+     * executor} completes {@code result}, so its dependent stages run there.
+     *
+     * @return {@code result}
+     */
     public static <T extends @Nullable Object> CompletableFuture<T> relay(
             CompletionStage<T> stage, Executor executor, CompletableFuture<T> result) {
         stage.whenComplete((value, error) ->

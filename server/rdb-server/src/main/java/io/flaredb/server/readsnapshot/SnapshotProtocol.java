@@ -30,7 +30,10 @@ import java.util.function.BiConsumer;
  * is addressed by a key of one of those regions. Never blocks. Thread-safe.
  */
 final class SnapshotProtocol {
-    /** For the steps that log an entry in every region. */
+    /**
+     * The timeout of the steps that cut, renew or release a snapshot. They take longer than the
+     * other steps, because a store commits a log entry in each of its regions in the range.
+     */
     static final Duration LOG_TIMEOUT = Duration.ofSeconds(10);
 
     private static final Duration STEP_TIMEOUT = Duration.ofSeconds(3);
