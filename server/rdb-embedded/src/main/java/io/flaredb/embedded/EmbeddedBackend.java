@@ -1,5 +1,7 @@
 package io.flaredb.embedded;
 
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
@@ -33,6 +35,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.grpc.MethodDescriptor;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
@@ -83,13 +86,12 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public <Q, R> CompletableFuture<R> queryPd(
-            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        return fromMemory(deadline, () -> new EmbeddedPd(pd, driver).query(method, request));
+    public <Q, R> R queryPd(MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return join(fromMemory(deadline, () -> new EmbeddedPd(pd, driver).query(method, request)));
     }
 
     @Override
-    public <Q, R> CompletableFuture<R> changePd(
+    public <Q, R> R changePd(
             MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
         return new EmbeddedPd(pd, driver).change(method, request, unknownOutcome, deadline);
     }
@@ -100,20 +102,19 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
-        return fromMemory(
-                deadline,
-                () -> driver.registry().stores().stream().map(ClusterInfoMapper::store).toList());
+    public List<StoreInfo> stores(Deadline deadline) {
+        return join(fromMemory(deadline, () -> driver.registry().stores())).stream()
+                .map(ClusterInfoMapper::store)
+                .toList();
     }
 
     @Override
-    public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
-        return fromMemory(
-                deadline,
-                () ->
-                        driver.routes().scan(KeyRange.ALL, RouteLookup.MAX_SCAN_REGIONS).stream()
-                                .map(ClusterInfoMapper::region)
-                                .toList());
+    public List<RegionInfo> regions(Deadline deadline) {
+        var routes =
+                fromMemory(
+                        deadline,
+                        () -> driver.routes().scan(KeyRange.ALL, RouteLookup.MAX_SCAN_REGIONS));
+        return join(routes).stream().map(ClusterInfoMapper::region).toList();
     }
 
     @Override
@@ -124,18 +125,16 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Region> mergeRegion(
-            RegionInfo target, long sourceId, Deadline deadline) {
-        return changeRange(
-                target.range().startInclusive(),
+    public Region mergeRegion(RegionInfo target, long sourceId, Deadline deadline) {
+        Function<RegionPeer, CompletableFuture<Region>> merge =
                 region -> {
                     if (region.id().value() != target.id()) {
                         throw new IllegalArgumentException(
                                 "region " + Long.toUnsignedString(target.id()) + " does not exist");
                     }
                     return node.rangeChanges().merge(region, sourceId);
-                },
-                deadline);
+                };
+        return join(changeRange(target.range().startInclusive(), merge, deadline));
     }
 
     /** Runs a change of the region that contains a key. */
@@ -180,22 +179,21 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline) {
-        return CompletableFuture.completedFuture(List.of());
+    public List<MemberProbe> probePdMembers(Deadline deadline) {
+        return List.of();
     }
 
     @Override
-    public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
-        return retry.run(deadline, () -> confirmWritable(region.range().startInclusive()))
-                .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
-                .handle((index, error) -> {
-                    if (error != null) {
-                        throw new UnavailableException(
-                                "the embedded store cannot write: "
-                                        + Futures.unwrap(error).getMessage());
-                    }
-                    return List.of();
-                });
+    public List<String> checkWritable(RegionInfo region, Deadline deadline) {
+        try {
+            retry.run(deadline, () -> confirmWritable(region.range().startInclusive()))
+                    .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                    .join();
+            return List.of();
+        } catch (CompletionException e) {
+            throw new UnavailableException(
+                    "the embedded store cannot write: " + Futures.unwrap(e).getMessage());
+        }
     }
 
     /** A region error is retryable, because a split or a merge causes one briefly. */
@@ -209,17 +207,18 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
-        return stores(deadline)
-                .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
-                .thenCompose(store ->
-                        Futures.mapFailure(
-                                node.compactor()
-                                        .compact()
-                                        .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS),
-                                error -> compactionFailure(error, deadline)))
-                .thenApply(result ->
-                        new CompactionResult(storeId, result.bytesBefore(), result.bytesAfter()));
+    public CompactionResult compactStore(long storeId, Deadline deadline) {
+        StoreInfo store = ClusterInfoMapper.requireStore(stores(deadline), storeId);
+        try {
+            var result =
+                    node.compactor()
+                            .compact()
+                            .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                            .join();
+            return new CompactionResult(store.id(), result.bytesBefore(), result.bytesAfter());
+        } catch (CompletionException e) {
+            throw compactionFailure(Futures.unwrap(e), deadline);
+        }
     }
 
     private static RuntimeException compactionFailure(Throwable error, Deadline deadline) {

@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.concurrent.VirtualThreads;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.pd.PlacementDriverException;
@@ -26,9 +27,10 @@ import io.flaredb.proto.pd.PdMemberStatus;
 import io.flaredb.proto.pd.RecordBackupRequest;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.grpc.MethodDescriptor;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
 
 /**
  * Serves the client's RPCs to an embedded placement driver. Users and roles apply only when a
@@ -76,20 +78,18 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
                 .setVersion(node.options().version());
     }
 
-    /** Runs a change on another thread, because a commit waits for the disk. */
-    <Q, R> CompletableFuture<R> change(
+    /** Commits a change on another thread, so that a stalled disk cannot outlast the deadline. */
+    <Q, R> R change(
             MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
-        CompletableFuture<R> change =
-                CompletableFuture.supplyAsync(
-                        () ->
-                                commit(
-                                        method,
-                                        MessageFields.with(
-                                                request, "cluster_id", driver.clusterId())),
-                        work -> Thread.ofVirtual().name("pd-change").start(work));
-        return Futures.mapFailure(
-                change.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS),
-                failure -> toApiException(failure, unknownOutcome));
+        Supplier<R> commit =
+                () -> commit(method, MessageFields.with(request, "cluster_id", driver.clusterId()));
+        try {
+            return VirtualThreads.start(commit)
+                    .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                    .join();
+        } catch (CompletionException e) {
+            throw toApiException(Futures.unwrap(e), unknownOutcome);
+        }
     }
 
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
@@ -122,7 +122,7 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
                 "this operation requires a cluster; an embedded store " + reason);
     }
 
-    private static Throwable toApiException(Throwable failure, String unknownOutcome) {
+    private static RuntimeException toApiException(Throwable failure, String unknownOutcome) {
         String message = String.valueOf(failure.getMessage());
         if (failure instanceof PlacementDriverException.InvalidRequest
                 || failure instanceof PlacementDriverException.NotFound) {
@@ -138,6 +138,6 @@ record EmbeddedPd(PdNode node, PlacementDriver driver) {
         }
         return failure instanceof PlacementDriverException
                 ? new RequestRejectedException(message, failure)
-                : failure;
+                : new CompletionException(failure);
     }
 }

@@ -1,42 +1,77 @@
 package io.flaredb.client.internal.administration;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.concurrent.VirtualThreads;
 import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.remote.RegionAdmin;
+import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.kv.MessageFields;
 import io.grpc.MethodDescriptor;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
+import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 
 /**
- * Runs administrative requests, each with the client's timeout, and waits for them. Thread-safe.
+ * Runs administrative operations, each with the client's timeout, and waits for them. An operation
+ * is blocking code on a virtual thread. An interrupt of the caller ends only the wait, so that a
+ * change of several steps is not abandoned halfway. Thread-safe.
  */
-public record AdminCalls(Backend backend, OperationRunner runner) {
-    @CanIgnoreReturnValue
-    public <T extends @Nullable Object> T read(Function<Deadline, CompletableFuture<T>> request) {
-        return FutureWaiter.read(runner.start(request));
+public final class AdminCalls {
+    private final Backend backend;
+    private final OperationRunner runner;
+
+    public AdminCalls(Backend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
+    }
+
+    <T> T read(BiFunction<Backend, Deadline, T> operation) {
+        return FutureWaiter.read(start(operation));
     }
 
     /** Like {@link #read}, but an interrupt leaves the outcome unknown. */
     @CanIgnoreReturnValue
-    public <T extends @Nullable Object> T change(Function<Deadline, CompletableFuture<T>> request) {
-        return FutureWaiter.change(runner.start(request));
+    <T> T change(BiFunction<Backend, Deadline, T> operation) {
+        return FutureWaiter.change(start(operation));
+    }
+
+    /** Like {@link #change}, for the replicas of a region. */
+    void changeRegion(BiConsumer<RegionAdmin, Deadline> operation) {
+        change((_, deadline) -> {
+            operation.accept(remote(backend).regionAdmin(), deadline);
+            return true;
+        });
+    }
+
+    private <T> CompletableFuture<T> start(BiFunction<Backend, Deadline, T> operation) {
+        return runner.start(
+                deadline -> VirtualThreads.start(() -> operation.apply(backend, deadline)));
+    }
+
+    /** Rejects an embedded store. */
+    static RemoteBackend remote(Backend backend) {
+        if (backend instanceof RemoteBackend remote) {
+            return remote;
+        }
+        throw new RequestRejectedException(
+                "this operation requires a cluster; an embedded store has one replica per region");
     }
 
     /** Calls {@link Backend#queryPd} for an RPC that has no arguments. */
     public <Q, R> R queryPd(MethodDescriptor<Q, R> method) {
         Q request = MessageFields.empty(method.getRequestMarshaller());
-        return read(deadline -> backend.queryPd(method, request, deadline));
+        return read((_, deadline) -> backend.queryPd(method, request, deadline));
     }
 
     /** See {@link Backend#changePd}. */
     @CanIgnoreReturnValue
     public <Q, R> R changePd(MethodDescriptor<Q, R> method, Q request, String unknownOutcome) {
-        return change(deadline -> backend.changePd(method, request, unknownOutcome, deadline));
+        return change((_, deadline) -> backend.changePd(method, request, unknownOutcome, deadline));
     }
 
     /** Changes users or roles. The request must have its request ID. */

@@ -1,9 +1,10 @@
 package io.flaredb.client.internal.administration;
 
+import static io.flaredb.client.internal.administration.AdminCalls.remote;
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.ClusterEvent;
@@ -16,7 +17,7 @@ import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
-import io.flaredb.client.internal.remote.RemoteBackend;
+import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.proto.pd.AddMemberRequest;
@@ -47,7 +48,7 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public long clusterId() {
-        return calls.read(calls.backend()::clusterId);
+        return calls.read((backend, deadline) -> join(backend.clusterId(deadline)));
     }
 
     @Override
@@ -86,12 +87,12 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public ClusterHealth health() {
-        return calls.read(deadline -> new HealthCheck(calls.backend(), deadline).run());
+        return calls.read((backend, deadline) -> new HealthCheck(backend, deadline).run());
     }
 
     @Override
     public List<StoreInfo> stores() {
-        return calls.read(calls.backend()::stores);
+        return calls.read(Backend::stores);
     }
 
     @Override
@@ -187,12 +188,12 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public CompactionResult compactStore(long storeId) {
-        return calls.read(deadline -> calls.backend().compactStore(storeId, deadline));
+        return calls.read((backend, deadline) -> backend.compactStore(storeId, deadline));
     }
 
     @Override
     public List<RegionInfo> regions() {
-        return calls.read(calls.backend()::regions);
+        return calls.read(Backend::regions);
     }
 
     @Override
@@ -201,7 +202,8 @@ public final class ClusterAdmin implements Cluster {
         long afterMillis = TimeUnit.MILLISECONDS.convert(Duration.between(Instant.EPOCH, after));
         var request = GetActivityRequest.newBuilder().setAfterMs(afterMillis).build();
         var method = PlacementDriverGrpc.getGetActivityMethod();
-        var response = calls.read(deadline -> calls.backend().queryPd(method, request, deadline));
+        var response =
+                calls.read((backend, deadline) -> backend.queryPd(method, request, deadline));
         return response.getSamplesList().stream().map(ClusterInfoMapper::sample).toList();
     }
 
@@ -214,25 +216,24 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public void transferLeader(long regionId, long storeId) {
-        calls.change(
-                deadline -> remote().regionAdmin().transferLeader(regionId, storeId, deadline));
+        calls.changeRegion((admin, deadline) -> admin.transferLeader(regionId, storeId, deadline));
     }
 
     @Override
     public void addPeer(long regionId, long storeId) {
-        calls.change(deadline -> remote().regionAdmin().addPeer(regionId, storeId, deadline));
+        calls.changeRegion((admin, deadline) -> admin.addPeer(regionId, storeId, deadline));
     }
 
     @Override
     public void removePeer(long regionId, long storeId) {
-        calls.change(
-                deadline -> remote().regionAdmin().removePeer(regionId, storeId, false, deadline));
+        calls.changeRegion(
+                (admin, deadline) -> admin.removePeer(regionId, storeId, false, deadline));
     }
 
     @Override
     public void forceRemovePeer(long regionId, long storeId) {
-        calls.change(
-                deadline -> remote().regionAdmin().removePeer(regionId, storeId, true, deadline));
+        calls.changeRegion(
+                (admin, deadline) -> admin.removePeer(regionId, storeId, true, deadline));
     }
 
     @Override
@@ -252,26 +253,20 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public ConsistencyReport checkRegion(long regionId) {
-        return calls.read(deadline -> remote().regionAdmin().checkRegion(regionId, deadline));
+        return calls.read((backend, deadline) ->
+                remote(backend).regionAdmin().checkRegion(regionId, deadline));
     }
 
     @Override
     public RecoveryPlan planRecovery(Set<Long> lostStoreIds) {
         Set<Long> lost = Set.copyOf(lostStoreIds);
-        return calls.read(deadline -> remote().recovery().plan(lost, deadline));
+        return calls.read((backend, deadline) -> remote(backend).recovery().plan(lost, deadline));
     }
 
     @Override
     public RecoveryPlan recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty) {
         Set<Long> lost = Set.copyOf(lostStoreIds);
-        return calls.change(deadline -> remote().recovery().recover(lost, recreateEmpty, deadline));
-    }
-
-    private RemoteBackend remote() {
-        if (calls.backend() instanceof RemoteBackend remote) {
-            return remote;
-        }
-        throw new RequestRejectedException(
-                "this operation requires a cluster; an embedded store has one replica per region");
+        return calls.change((backend, deadline) ->
+                remote(backend).recovery().recover(lost, recreateEmpty, deadline));
     }
 }

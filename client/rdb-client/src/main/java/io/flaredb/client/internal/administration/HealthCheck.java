@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.administration;
 
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.Advice;
@@ -17,17 +19,13 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListSet;
-import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * One run of {@link io.flaredb.client.admin.Cluster#health}. The placement driver learns of a
@@ -52,21 +50,25 @@ final class HealthCheck {
         this.deadline = deadline;
     }
 
-    CompletableFuture<ClusterHealth> run() {
-        return backend.clusterId(deadline) // fails if no server responds at all
-                .thenCompose(id ->
-                        backend.probePdMembers(probeDeadline())
-                                .thenCombine(
-                                        failureOf(backend.timestamps(1, probeDeadline())),
-                                        (members, failure) ->
-                                                failure.isEmpty()
-                                                        ? checkRegions(members)
-                                                        : withoutPd(members, failure)))
-                .thenCompose(health -> health);
+    ClusterHealth run() {
+        join(backend.clusterId(deadline)); // fails if no server responds at all
+        var timestamp = backend.timestamps(1, probeDeadline());
+        List<MemberProbe> members = backend.probePdMembers(probeDeadline());
+        String failure = failureOf(() -> join(timestamp));
+        if (!failure.isEmpty()) {
+            return withoutPd(members, failure);
+        }
+        List<RegionInfo> first = backend.regions(deadline);
+        probeAll(first);
+        // The new list explains the failures of the probes.
+        List<RegionInfo> regions = backend.regions(deadline);
+        // A split may have created regions meanwhile, which may be electing a leader.
+        Set<Long> known = first.stream().map(RegionInfo::id).collect(Collectors.toSet());
+        probeAll(regions.stream().filter(region -> !known.contains(region.id())).toList());
+        return summarize(members, backend.stores(deadline), regions);
     }
 
-    private static CompletableFuture<ClusterHealth> withoutPd(
-            List<MemberProbe> members, String failure) {
+    private static ClusterHealth withoutPd(List<MemberProbe> members, String failure) {
         List<String> problems = new ArrayList<>();
         problems.add(
                 "the placement driver has no working leader, so the state of the regions is"
@@ -75,8 +77,7 @@ final class HealthCheck {
         members.forEach(member -> findingOf(member, "node ").ifPresent(problems::add));
         List<Advice> advice =
                 members.isEmpty() ? List.of() : List.of(HealthAdvisor.withoutPd(members));
-        return CompletableFuture.completedFuture(
-                new ClusterHealth(false, List.of(), List.of(), problems, List.of(), advice));
+        return new ClusterHealth(false, List.of(), List.of(), problems, List.of(), advice);
     }
 
     private static Optional<String> findingOf(MemberProbe member, String title) {
@@ -91,53 +92,29 @@ final class HealthCheck {
         };
     }
 
-    /** Lists the regions again after the probes, because the new list explains their failures. */
-    private CompletableFuture<ClusterHealth> checkRegions(List<MemberProbe> members) {
-        return backend.regions(deadline)
-                .thenCompose(this::probeAndListAgain)
-                .thenCompose(listed ->
-                        backend.stores(deadline)
-                                .thenApply(stores -> summarize(members, stores, listed)));
-    }
-
     /**
-     * Also probes the regions that a split has created meanwhile, which may be electing a leader.
+     * Uses a pool and not {@code Gatherers.mapConcurrent}, whose window does not advance past a
+     * slow probe. One unavailable region would then keep the later regions from being probed.
      */
-    private CompletableFuture<List<RegionInfo>> probeAndListAgain(List<RegionInfo> first) {
-        Set<Long> known = first.stream().map(RegionInfo::id).collect(Collectors.toSet());
-        return probeAll(first)
-                .thenCompose(done -> backend.regions(deadline))
-                .thenCompose(second ->
-                        probeAll(
-                                        second.stream()
-                                                .filter(region -> !known.contains(region.id()))
-                                                .toList())
-                                .thenApply(done -> second));
-    }
-
-    private CompletableFuture<Void> probeAll(List<RegionInfo> regions) {
-        Queue<RegionInfo> pending = new ConcurrentLinkedQueue<>(regions);
+    private void probeAll(List<RegionInfo> regions) {
         Deadline lastStart = probeDeadline();
-        return CompletableFuture.allOf(
-                Stream.generate(() -> probeNext(pending, lastStart))
-                        .limit(PROBES_IN_FLIGHT)
-                        .toArray(CompletableFuture<?>[]::new));
+        try (var pool =
+                Executors.newFixedThreadPool(PROBES_IN_FLIGHT, Thread.ofVirtual().factory())) {
+            join(
+                    Futures.forEach(
+                            regions,
+                            region ->
+                                    CompletableFuture.runAsync(
+                                            () -> probe(region, lastStart), pool)));
+        }
     }
 
-    private CompletableFuture<Void> probeNext(Queue<RegionInfo> pending, Deadline lastStart) {
-        RegionInfo region = lastStart.isExpired() ? null : pending.poll();
-        if (region == null) {
-            return CompletableFuture.completedFuture(null);
+    private void probe(RegionInfo region, Deadline lastStart) {
+        if (!lastStart.isExpired()) {
+            Runnable probe =
+                    () -> leaderWarnings.addAll(backend.checkWritable(region, lastStart.renewed()));
+            probed.put(region.id(), failureOf(probe));
         }
-        return failureOf(
-                        backend.checkWritable(region, lastStart.renewed())
-                                .thenAccept(leaderWarnings::addAll))
-                .thenComposeAsync(
-                        failure -> {
-                            probed.put(region.id(), failure);
-                            return probeNext(pending, lastStart);
-                        },
-                        ForkJoinPool.commonPool());
     }
 
     /** Leaves time for the steps that follow a failed probe. */
@@ -149,16 +126,16 @@ final class HealthCheck {
     }
 
     /** Returns the message with which a probe fails, or an empty string if it succeeds. */
-    private static CompletableFuture<String> failureOf(CompletableFuture<?> probe) {
-        return probe.handle((result, error) -> {
-            if (error == null) {
-                return "";
+    private static String failureOf(Runnable probe) {
+        try {
+            probe.run();
+            return "";
+        } catch (FlareDbException e) {
+            if (isDenial(e)) {
+                throw e;
             }
-            if (Futures.unwrap(error) instanceof FlareDbException failure && !isDenial(failure)) {
-                return String.valueOf(failure.getMessage());
-            }
-            throw new CompletionException(Futures.unwrap(error));
-        });
+            return e.getMessage();
+        }
     }
 
     /**

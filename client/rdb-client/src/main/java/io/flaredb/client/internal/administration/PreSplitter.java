@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.administration;
 
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
@@ -55,7 +57,8 @@ public final class PreSplitter {
 
     private void split(Bytes key, boolean autoMerge) {
         try {
-            calls.change(deadline -> calls.backend().splitRegion(key, autoMerge, deadline));
+            calls.change(
+                    (backend, deadline) -> join(backend.splitRegion(key, autoMerge, deadline)));
         } catch (InvalidRequestException e) {
             // The key is a boundary already, or it is inside a protected prefix.
         }

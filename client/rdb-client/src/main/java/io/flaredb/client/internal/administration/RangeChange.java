@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.administration;
 
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
@@ -7,13 +9,9 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.ArgumentValidator;
-import io.flaredb.client.internal.operation.OperationRunner;
-import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
-import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
@@ -22,9 +20,7 @@ import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -40,13 +36,13 @@ final class RangeChange {
     private static final int MAX_ALIGNMENTS = 3;
 
     private final AdminCalls calls;
-    private final Backend backend;
+
+    /** Shared by all steps. */
     private final Deadline deadline;
 
     RangeChange(AdminCalls calls) {
         this.calls = calls;
-        this.backend = calls.backend();
-        this.deadline = calls.read(CompletableFuture::completedFuture);
+        this.deadline = calls.read((_, first) -> first);
     }
 
     long split(Bytes key) {
@@ -54,7 +50,8 @@ final class RangeChange {
         return execute(
                 () -> {
                     SplitRegionResponse halves =
-                            change(limit -> backend.splitRegion(key, false, limit));
+                            calls.change((backend, _) ->
+                                    join(backend.splitRegion(key, false, deadline)));
                     awaitRoutes(List.of(halves.getLeft(), halves.getRight()));
                     return halves.getRight().getId();
                 },
@@ -98,7 +95,7 @@ final class RangeChange {
             } else {
                 moveReplicas(right, left.peerStoreIds());
             }
-            return change(limit -> backend.mergeRegion(left, right.id(), limit));
+            return calls.change((backend, _) -> backend.mergeRegion(left, right.id(), deadline));
         } catch (RequestRejectedException | InvalidRequestException e) {
             List<RegionInfo> regions = regions();
             RegionInfo newLeft = require(regions, left.id());
@@ -126,20 +123,19 @@ final class RangeChange {
      * Idempotent.
      */
     private void moveReplicas(RegionInfo region, List<Long> storeIds) {
-        if (!(backend instanceof RemoteBackend remote)) {
-            return;
-        }
         Iterator<Long> added =
                 storeIds.stream().filter(id -> !region.peerStoreIds().contains(id)).iterator();
         Iterator<Long> removed =
                 region.peerStoreIds().stream().filter(id -> !storeIds.contains(id)).iterator();
         while (added.hasNext() || removed.hasNext()) {
             if (added.hasNext()) {
-                change(limit -> remote.regionAdmin().addPeer(region.id(), added.next(), limit));
+                long storeId = added.next();
+                calls.changeRegion((admin, _) -> admin.addPeer(region.id(), storeId, deadline));
             }
             if (removed.hasNext()) {
-                change(limit ->
-                        remote.regionAdmin().removePeer(region.id(), removed.next(), false, limit));
+                long storeId = removed.next();
+                calls.changeRegion(
+                        (admin, _) -> admin.removePeer(region.id(), storeId, false, deadline));
             }
         }
     }
@@ -204,12 +200,6 @@ final class RangeChange {
     }
 
     private List<RegionInfo> regions() {
-        return FutureWaiter.read(
-                calls.runner().start(OperationRunner.ADMIN, deadline, backend::regions));
-    }
-
-    @CanIgnoreReturnValue
-    private <T> T change(Function<Deadline, CompletableFuture<T>> request) {
-        return FutureWaiter.change(calls.runner().start(OperationRunner.ADMIN, deadline, request));
+        return calls.read((backend, _) -> backend.regions(deadline));
     }
 }

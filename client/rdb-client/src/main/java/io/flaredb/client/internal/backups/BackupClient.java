@@ -11,13 +11,11 @@ import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.backup.Backups;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
-import io.flaredb.client.internal.administration.AdminCalls;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
-import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
@@ -33,7 +31,7 @@ public final class BackupClient implements Backups {
     private final Supplier<Snapshot> snapshots;
 
     public BackupClient(Backend backend, OperationRunner runner, Supplier<Snapshot> snapshots) {
-        this.cluster = new BackupRpcs(new AdminCalls(backend, runner));
+        this.cluster = new BackupRpcs(backend, runner);
         this.snapshots = snapshots;
     }
 
@@ -69,8 +67,7 @@ public final class BackupClient implements Backups {
                             settings.protectedPrefixes().stream()
                                     .map(KvMessageMapper::toProto)
                                     .toList());
-            ExportPolicyResponse exported =
-                    cluster.calls().queryPd(AuthGrpc.getExportPolicyMethod());
+            ExportPolicyResponse exported = cluster.exportPolicy();
             manifest.setPolicy(exported.getPolicy()).setCreatedMs(exported.getClockMs());
             try (Snapshot snapshot = snapshots.get();
                     ChainReader older = new ChainReader(base)) {

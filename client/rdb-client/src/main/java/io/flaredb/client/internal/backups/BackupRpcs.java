@@ -7,10 +7,16 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.internal.administration.AdminCalls;
 import io.flaredb.client.internal.administration.ClusterAdmin;
+import io.flaredb.client.internal.administration.PreSplitter;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.PinnedSender;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AuthGrpc;
+import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.kv.ExportExtensionsRequest;
 import io.flaredb.proto.kv.ExportExtensionsResponse;
@@ -25,10 +31,21 @@ import io.flaredb.proto.pd.RecordBackupRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Sends the requests of a backup or restore. Each has the client's timeout. Thread-safe. */
-record BackupRpcs(AdminCalls calls) {
+final class BackupRpcs {
+    private final Backend backend;
+    private final OperationRunner runner;
+    private final AdminCalls calls;
+
+    BackupRpcs(Backend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
+        this.calls = new AdminCalls(backend, runner);
+    }
+
     /** A region and its response to GetRestoreState. */
     record RegionState(KeyRange range, GetRestoreStateResponse response) {
         RestoreStatus status() {
@@ -53,9 +70,8 @@ record BackupRpcs(AdminCalls calls) {
     }
 
     private RegionState regionAt(Bytes key) {
-        return calls.read(deadline ->
-                calls.backend()
-                        .kv()
+        return read(deadline ->
+                backend.kv()
                         .read(
                                 KvMethod.GET_RESTORE_STATE,
                                 key,
@@ -69,7 +85,7 @@ record BackupRpcs(AdminCalls calls) {
 
     /** Reads the entries of all extensions from a snapshot, one page per step of the iterator. */
     Iterable<ExportExtensionsResponse> extensionPages(long timestamp, boolean countOnly) {
-        KvSender pinned = new PinnedSender(calls.backend().kv(), timestamp);
+        KvSender pinned = new PinnedSender(backend.kv(), timestamp);
         return () ->
                 new AbstractIterator<>() {
                     private Bytes start = Namespace.ALL.startInclusive();
@@ -86,7 +102,7 @@ record BackupRpcs(AdminCalls calls) {
                                         .build();
                         Bytes key = Namespace.routingKey(start);
                         ExportExtensionsResponse page =
-                                calls.read(deadline ->
+                                read(deadline ->
                                         pinned.read(
                                                 KvMethod.EXPORT_EXTENSIONS,
                                                 key,
@@ -103,29 +119,31 @@ record BackupRpcs(AdminCalls calls) {
 
     /** Sends a step to the region that contains a key. */
     CompletableFuture<StepResult> send(Bytes key, RestoreRegionRequest step) {
-        return calls.runner()
-                .start(deadline ->
-                        calls.backend()
-                                .kv()
-                                .read(
-                                        KvMethod.RESTORE_REGION,
-                                        key,
-                                        region ->
-                                                step.toBuilder()
-                                                        .setContext(region.context())
-                                                        .build(),
-                                        (region, response) ->
-                                                new StepResult(
-                                                        region.range(), response.getStatus()),
-                                        deadline));
+        return runner.start(deadline ->
+                backend.kv()
+                        .read(
+                                KvMethod.RESTORE_REGION,
+                                key,
+                                region -> step.toBuilder().setContext(region.context()).build(),
+                                (region, response) ->
+                                        new StepResult(region.range(), response.getStatus()),
+                                deadline));
     }
 
     Cluster admin() {
         return new ClusterAdmin(calls);
     }
 
+    PreSplitter splitter() {
+        return new PreSplitter(calls);
+    }
+
+    ExportPolicyResponse exportPolicy() {
+        return calls.queryPd(AuthGrpc.getExportPolicyMethod());
+    }
+
     long timestamp() {
-        return calls.read(deadline -> calls.backend().timestamps(1, deadline)).first();
+        return read(deadline -> backend.timestamps(1, deadline)).first();
     }
 
     long advanceTso(AdvanceTsoRequest request) {
@@ -145,5 +163,9 @@ record BackupRpcs(AdminCalls calls) {
 
     void importPolicy(ImportPolicyRequest.Builder policy) {
         calls.changePolicy(AuthGrpc.getImportPolicyMethod(), policy.build());
+    }
+
+    private <T> T read(Function<Deadline, CompletableFuture<T>> request) {
+        return FutureWaiter.read(runner.start(request));
     }
 }

@@ -149,7 +149,7 @@ final class RestoreAttempt {
     }
 
     private void preSplit() {
-        PreSplitter splitter = new PreSplitter(cluster.calls());
+        PreSplitter splitter = cluster.splitter();
         long keyBytes =
                 manifest.getDataBytes()
                         - manifest.getNamespacesList().stream()

@@ -1,4 +1,4 @@
-/** The threads that run the application's callbacks, which may block. */
+/** The threads for code that may block: the application's callbacks, and the administration. */
 @NullMarked
 package io.flaredb.client.internal.concurrent;
 

@@ -168,7 +168,11 @@ public final class DefaultFlareDb implements FlareDb {
         return new SnapshotClient(shared.backend.kv(), direct, this::asyncCas);
     }
 
-    AdminCalls adminCalls() {
+    ExtensionClient extensions() {
+        return new ExtensionClient(shared.backend, direct);
+    }
+
+    private AdminCalls adminCalls() {
         return new AdminCalls(shared.backend, direct);
     }
 

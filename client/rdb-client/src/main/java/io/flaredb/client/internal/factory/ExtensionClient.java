@@ -3,7 +3,9 @@ package io.flaredb.client.internal.factory;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.internal.administration.AdminCalls;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
@@ -19,15 +21,17 @@ import java.util.List;
  * Thread-safe.
  */
 public final class ExtensionClient {
-    private final AdminCalls calls;
+    private final Backend backend;
+    private final OperationRunner runner;
 
-    public ExtensionClient(AdminCalls calls) {
-        this.calls = calls;
+    ExtensionClient(Backend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
     }
 
     /** Returns a sender that shares the connections, the identity and the timeout of a client. */
     public static ExtensionClient of(FlareDb db) {
-        return new ExtensionClient(((DefaultFlareDb) db).adminCalls());
+        return ((DefaultFlareDb) db).extensions();
     }
 
     /** Reads linearizably, and returns the payload of the response. */
@@ -40,16 +44,17 @@ public final class ExtensionClient {
      * reads.
      */
     public ByteString read(Namespace namespace, ByteString payload, RegionContext user) {
-        KvSender kv = new ContextSender(() -> user, calls.backend().kv());
+        KvSender kv = new ContextSender(() -> user, backend.kv());
         ExtensionRequest request = request(namespace, payload);
-        return calls.read(deadline ->
-                        kv.read(KvMethod.EXTENSION_SCAN, namespace.prefix(), request, deadline))
-                .getPayload();
+        var response =
+                runner.start(deadline ->
+                        kv.read(KvMethod.EXTENSION_SCAN, namespace.prefix(), request, deadline));
+        return FutureWaiter.read(response).getPayload();
     }
 
     /** Applies a write at most once, and returns the payload of the response. */
     public ByteString write(Namespace namespace, ByteString payload) {
-        return write(calls.backend().kv(), namespace, payload);
+        return write(backend.kv(), namespace, payload);
     }
 
     /**
@@ -57,19 +62,20 @@ public final class ExtensionClient {
      * writes. Each call starts a session, because users must not share one.
      */
     public ByteString write(Namespace namespace, ByteString payload, RegionContext user) {
-        KvSender kv = new ContextSender(() -> user, calls.backend().kvWithOwnSessions());
+        KvSender kv = new ContextSender(() -> user, backend.kvWithOwnSessions());
         return write(kv, namespace, payload);
     }
 
     private ByteString write(KvSender kv, Namespace namespace, ByteString payload) {
-        return calls.change(deadline ->
+        var response =
+                runner.start(deadline ->
                         kv.write(
                                 KvMethod.EXTENSION_WRITE,
                                 List.of(namespace.prefix()),
                                 request(namespace, payload),
                                 WriteOutcomes::written,
-                                deadline))
-                .getPayload();
+                                deadline));
+        return FutureWaiter.change(response).getPayload();
     }
 
     private static ExtensionRequest request(Namespace namespace, ByteString payload) {

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class OperationRunner {
     /** The name of all administrative operations in the metrics. */
-    public static final String ADMIN = "admin";
+    private static final String ADMIN = "admin";
 
     private static final Map<Class<?>, String> FAILURE_NAMES =
             Map.of(

@@ -49,7 +49,8 @@ public class PdConnection implements PdLocator.Transport {
     private final Timer timer;
     private final PdLocator locator;
 
-    protected PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
+    /** Creates a connection that refreshes the members until the channels or the timer close. */
+    public PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
         this.channels = channels;
         this.timer = timer;
         this.locator = new PdLocator(endpoints.stream().map(HostAndPort::toString).toList(), this);

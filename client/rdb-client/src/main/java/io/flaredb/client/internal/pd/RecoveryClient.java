@@ -7,7 +7,6 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
@@ -16,31 +15,29 @@ import io.flaredb.proto.pd.RegionRecovery;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
-/** Plans and runs unsafe region recoveries through the placement driver. Thread-safe. */
+/**
+ * Plans and runs unsafe region recoveries through the placement driver. Methods block. Thread-safe.
+ */
 public final class RecoveryClient {
-    private final PlacementClient placement;
+    private final PdAdmin pd;
     private final RetryLoop retry;
 
-    public RecoveryClient(PlacementClient placement, RetryLoop retry) {
-        this.placement = placement;
+    public RecoveryClient(PdAdmin pd, RetryLoop retry) {
+        this.pd = pd;
         this.retry = retry;
     }
 
-    public CompletableFuture<RecoveryPlan> plan(Set<Long> lostStoreIds, Deadline deadline) {
-        var request = RecoverRegionsRequest.newBuilder().addAllLostStoreIds(lostStoreIds);
-        return placement
-                .call(PlacementDriverGrpc.getRecoverRegionsMethod(), request.build(), deadline)
-                .thenApply(RecoveryClient::toPlan);
+    public RecoveryPlan plan(Set<Long> lostStoreIds, Deadline deadline) {
+        var request = RecoverRegionsRequest.newBuilder().addAllLostStoreIds(lostStoreIds).build();
+        return toPlan(pd.query(PlacementDriverGrpc.getRecoverRegionsMethod(), request, deadline));
     }
 
-    /** Confirms a recovery, and completes when all of its regions have reported a leader. */
-    public CompletableFuture<RecoveryPlan> recover(
-            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
-        return placement
-                .change(
+    /** Confirms a recovery, and waits until all of its regions have reported a leader. */
+    public RecoveryPlan recover(Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
+        RecoverRegionsResponse plan =
+                pd.change(
                         PlacementDriverGrpc.getRecoverRegionsMethod(),
                         RecoverRegionsRequest.newBuilder()
                                 .addAllLostStoreIds(lostStoreIds)
@@ -48,28 +45,19 @@ public final class RecoveryClient {
                                 .setRecreateEmpty(recreateEmpty)
                                 .build(),
                         "the recovery may have started",
-                        deadline)
-                .thenCompose(plan -> awaitRecovered(plan, deadline));
-    }
-
-    private CompletableFuture<RecoveryPlan> awaitRecovered(
-            RecoverRegionsResponse plan, Deadline deadline) {
-        return retry.run(
-                        deadline,
-                        () ->
-                                placement
-                                        .regions(deadline)
-                                        .thenApply(regions -> {
-                                            checkRecovered(plan, regions);
-                                            return toPlan(plan);
-                                        }))
-                .exceptionally(error -> {
-                    Throwable cause = Futures.unwrap(error);
-                    throw new OutcomeUnknownException(
-                            "the recovery has started and continues in the background: "
-                                    + cause.getMessage(),
-                            cause);
-                });
+                        deadline);
+        try {
+            return retry.call(
+                    deadline,
+                    () -> {
+                        checkRecovered(plan, pd.regions(deadline));
+                        return toPlan(plan);
+                    });
+        } catch (RuntimeException e) {
+            throw new OutcomeUnknownException(
+                    "the recovery has started and continues in the background: " + e.getMessage(),
+                    e);
+        }
     }
 
     private static void checkRecovered(RecoverRegionsResponse plan, List<RegionInfo> regions) {

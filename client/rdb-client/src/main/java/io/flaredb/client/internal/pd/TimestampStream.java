@@ -115,14 +115,14 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     @GuardedBy("this")
     private boolean closed;
 
-    public TimestampStream(PlacementClient placement, Timer timer) {
-        this(placement, timer, List.of());
+    public TimestampStream(PdConnection connection, Timer timer) {
+        this(connection, timer, List.of());
     }
 
     /** Creates a stream whose gRPC calls pass through interceptors, for tests. */
-    TimestampStream(PlacementClient placement, Timer timer, List<ClientInterceptor> interceptors) {
+    TimestampStream(PdConnection connection, Timer timer, List<ClientInterceptor> interceptors) {
         this.interceptors = interceptors;
-        this.connection = placement.connection();
+        this.connection = connection;
         this.timer = timer;
     }
 

@@ -3,7 +3,7 @@
  * API.
  *
  * <p>All classes are thread-safe. Callbacks run on event loops or the timer thread and must not
- * block.
+ * block. Only {@code PdAdmin} and {@code RecoveryClient} have blocking methods.
  */
 @NullMarked
 package io.flaredb.client.internal.pd;

@@ -1,44 +1,46 @@
 package io.flaredb.client.internal.remote;
 
+import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.internal.concurrent.VirtualThreads;
 import io.flaredb.client.internal.remote.StoreMethod.Effect;
+import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.CheckWritableRequest;
-import io.flaredb.proto.region.CheckWritableResponse;
 import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.MergeRegionRequest;
-import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.SplitRegionRequest;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.grpc.MethodDescriptor;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Executes splits, merges, membership changes, leadership transfers and consistency checks through
- * a region's leader. Thread-safe.
+ * a region's leader. Methods block, except {@link #split}. Thread-safe.
  */
 public final class RegionAdmin {
     /** The time limit for finding a leader that starts a consistency check. */
@@ -48,37 +50,48 @@ public final class RegionAdmin {
     private static final Duration REPLICA_RETRY_TIMEOUT = Duration.ofSeconds(2);
 
     private final RegionRequestSender regions;
+    private final RegionLocator locator;
+    private final StoreRpcClient stores;
+    private final RetryLoop retry;
 
-    public RegionAdmin(RegionRequestSender regions) {
+    RegionAdmin(
+            RegionRequestSender regions,
+            RegionLocator locator,
+            StoreRpcClient stores,
+            RetryLoop retry) {
         this.regions = regions;
+        this.locator = locator;
+        this.stores = stores;
+        this.retry = retry;
     }
 
-    public CompletableFuture<?> transferLeader(long regionId, long storeId, Deadline deadline) {
+    public void transferLeader(long regionId, long storeId, Deadline deadline) {
         var request = TransferLeaderRequest.newBuilder().setStoreId(storeId).build();
-        return change(regionId, FlareRegionGrpc.getTransferLeaderMethod(), request, deadline);
+        change(regionId, FlareRegionGrpc.getTransferLeaderMethod(), request, deadline);
     }
 
-    public CompletableFuture<?> addPeer(long regionId, long storeId, Deadline deadline) {
+    public void addPeer(long regionId, long storeId, Deadline deadline) {
         var request = AddPeerRequest.newBuilder().setStoreId(storeId).build();
-        return change(regionId, FlareRegionGrpc.getAddPeerMethod(), request, deadline);
+        change(regionId, FlareRegionGrpc.getAddPeerMethod(), request, deadline);
     }
 
-    public CompletableFuture<?> removePeer(
-            long regionId, long storeId, boolean force, Deadline deadline) {
+    public void removePeer(long regionId, long storeId, boolean force, Deadline deadline) {
         var request = RemovePeerRequest.newBuilder().setStoreId(storeId).setForce(force).build();
-        return change(regionId, FlareRegionGrpc.getRemovePeerMethod(), request, deadline);
+        change(regionId, FlareRegionGrpc.getRemovePeerMethod(), request, deadline);
     }
 
-    CompletableFuture<Region> merge(long targetId, long sourceId, Deadline deadline) {
+    Region merge(long targetId, long sourceId, Deadline deadline) {
         var request = MergeRegionRequest.newBuilder().setSourceRegionId(sourceId).build();
         return change(targetId, FlareRegionGrpc.getMergeRegionMethod(), request, deadline)
-                .thenApply(MergeRegionResponse::getRegion);
+                .getRegion();
     }
 
-    private <Q, R> CompletableFuture<R> change(
+    @CanIgnoreReturnValue
+    private <Q, R> R change(
             long regionId, MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        return regions.sendByRegionId(
-                regionId, new StoreMethod<>(method, Effect.CHANGE), request, deadline);
+        return join(
+                regions.sendByRegionId(
+                        regionId, new StoreMethod<>(method, Effect.CHANGE), request, deadline));
     }
 
     CompletableFuture<SplitRegionResponse> split(Bytes key, boolean autoMerge, Deadline deadline) {
@@ -87,61 +100,66 @@ public final class RegionAdmin {
         return regions.sendByKey(key, method, request.build(), deadline);
     }
 
-    CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
+    List<String> checkWritable(RegionInfo region, Deadline deadline) {
         var method = new StoreMethod<>(FlareRegionGrpc.getCheckWritableMethod(), Effect.NONE);
-        return regions.sendTo(
-                        () ->
-                                regions.locator()
-                                        .findListed(
-                                                region.id(),
-                                                region.range().startInclusive(),
-                                                deadline),
-                        method,
-                        CheckWritableRequest.getDefaultInstance(),
-                        deadline)
-                .thenApply(CheckWritableResponse::getWarningsList);
+        Supplier<CompletableFuture<Route>> lookup =
+                () -> locator.findListed(region.id(), region.range().startInclusive(), deadline);
+        var request = CheckWritableRequest.getDefaultInstance();
+        return join(regions.sendTo(lookup, method, request, deadline)).getWarningsList();
     }
 
-    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
+    public ConsistencyReport checkRegion(long regionId, Deadline deadline) {
         // A duplicate check is harmless.
         var method = new StoreMethod<>(FlareRegionGrpc.getComputeHashMethod(), Effect.NONE);
-        return regions.sendByRegionId(
-                        regionId,
-                        method,
-                        ComputeHashRequest.getDefaultInstance(),
-                        deadline.atMost(CHECK_START_TIMEOUT))
-                .thenCompose(started -> collect(started, deadline));
-    }
+        var request = ComputeHashRequest.getDefaultInstance();
+        Deadline startDeadline = deadline.atMost(CHECK_START_TIMEOUT);
+        var started = join(regions.sendByRegionId(regionId, method, request, startDeadline));
 
-    private CompletableFuture<ConsistencyReport> collect(
-            ComputeHashResponse started, Deadline deadline) {
-        // Stop before the deadline, so that one unresponsive replica does not discard the other
-        // results.
+        // Stop early, so that one unresponsive replica does not discard the other results.
         Deadline replicaDeadline =
                 Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
-        Map<Long, CompletableFuture<GetHashResponse>> results =
-                new LinkedHashMap<>(); // by store ID
-        for (Peer peer : started.getRegion().getPeersList()) {
-            results.put(peer.getStoreId(), fetchChecksum(started, peer, replicaDeadline));
+        List<Checksum> checksums =
+                VirtualThreads.mapAll(
+                        started.getRegion().getPeersList(),
+                        peer -> fetchChecksum(started, peer, replicaDeadline));
+        long index =
+                checksums.stream()
+                        .flatMap(checksum -> Stream.ofNullable(checksum.response()))
+                        .mapToLong(GetHashResponse::getIndex)
+                        .findFirst()
+                        .orElse(0);
+        return new ConsistencyReport(
+                started.getRegion().getId(),
+                index,
+                checksums.stream().map(checksum -> checksum.at(index)).toList());
+    }
+
+    private Checksum fetchChecksum(ComputeHashResponse started, Peer peer, Deadline deadline) {
+        try {
+            // The shorter deadline limits retries, not a single attempt.
+            var response =
+                    retry.call(
+                            deadline.atMost(REPLICA_RETRY_TIMEOUT),
+                            () -> fetchChecksumOnce(started, peer, deadline));
+            return new Checksum(peer.getStoreId(), response, "");
+        } catch (RuntimeException e) {
+            return new Checksum(peer.getStoreId(), null, reason(e));
         }
-        return Futures.forEach(results.values(), result -> result)
-                .handle((all, anyFailure) -> toReport(started.getRegion(), results));
     }
 
-    private CompletableFuture<GetHashResponse> fetchChecksum(
+    private GetHashResponse fetchChecksumOnce(
             ComputeHashResponse started, Peer peer, Deadline deadline) {
-        // The shorter deadline limits retries, not a single attempt.
-        return regions.retry()
-                .run(
-                        deadline.atMost(REPLICA_RETRY_TIMEOUT),
-                        () ->
-                                regions.locator()
-                                        .replica(started.getRegion(), peer.getStoreId(), deadline)
-                                        .thenCompose(route ->
-                                                fetchChecksumOnce(route, started, peer, deadline)));
+        Route route = join(locator.replica(started.getRegion(), peer.getStoreId(), deadline));
+        var method = new StoreMethod<>(FlareRegionGrpc.getGetHashMethod(), Effect.NONE);
+        var request =
+                GetHashRequest.newBuilder()
+                        .setContext(route.context())
+                        .setCheckId(started.getCheckId())
+                        .setPeer(peer);
+        return join(stores.sendToReplica(route, method, request.build(), deadline));
     }
 
-    private static String reason(Throwable cause) {
+    private static String reason(RuntimeException cause) {
         if (cause instanceof UnavailableException
                 && cause.getCause() instanceof RetryableException last) {
             return String.valueOf(last.getMessage()); // omit the retry duration
@@ -149,50 +167,24 @@ public final class RegionAdmin {
         return cause instanceof FlareDbException known ? known.getMessage() : cause.toString();
     }
 
-    private CompletableFuture<GetHashResponse> fetchChecksumOnce(
-            Route route, ComputeHashResponse started, Peer peer, Deadline deadline) {
-        return regions.stores()
-                .sendToReplica(
-                        route,
-                        new StoreMethod<>(FlareRegionGrpc.getGetHashMethod(), Effect.NONE),
-                        GetHashRequest.newBuilder()
-                                .setContext(route.context())
-                                .setCheckId(started.getCheckId())
-                                .setPeer(peer)
-                                .build(),
-                        deadline);
-    }
-
-    private static ConsistencyReport toReport(
-            Region region, Map<Long, CompletableFuture<GetHashResponse>> results) {
-        long index =
-                results.values().stream()
-                        .filter(Futures::hasSucceeded)
-                        .findFirst()
-                        .map(result -> result.join().getIndex())
-                        .orElse(0L);
-        List<ConsistencyReport.Replica> replicas = new ArrayList<>();
-        results.forEach((storeId, result) -> replicas.add(replica(storeId, result, index)));
-        return new ConsistencyReport(region.getId(), index, replicas);
-    }
-
-    private static ConsistencyReport.Replica replica(
-            long storeId, CompletableFuture<GetHashResponse> result, long index) {
-        if (!Futures.hasSucceeded(result)) {
-            return new ConsistencyReport.Missing(storeId, reason(Futures.failureOf(result)));
+    /** The response of a replica, or the reason why there is none. */
+    private record Checksum(long storeId, @Nullable GetHashResponse response, String failure) {
+        ConsistencyReport.Replica at(long index) {
+            if (response == null) {
+                return new ConsistencyReport.Missing(storeId, failure);
+            }
+            return response.getIndex() == index
+                    ? new ConsistencyReport.Computed(
+                            storeId,
+                            response.getChecksum(),
+                            response.getRawKeys(),
+                            response.getCasKeys())
+                    : new ConsistencyReport.Missing(
+                            storeId,
+                            "computed its checksum at log index "
+                                    + Long.toUnsignedString(response.getIndex())
+                                    + ", but another replica used index "
+                                    + Long.toUnsignedString(index));
         }
-        GetHashResponse response = result.join();
-        return response.getIndex() == index
-                ? new ConsistencyReport.Computed(
-                        storeId,
-                        response.getChecksum(),
-                        response.getRawKeys(),
-                        response.getCasKeys())
-                : new ConsistencyReport.Missing(
-                        storeId,
-                        "computed its checksum at log index "
-                                + Long.toUnsignedString(response.getIndex())
-                                + ", but another replica used index "
-                                + Long.toUnsignedString(index));
     }
 }

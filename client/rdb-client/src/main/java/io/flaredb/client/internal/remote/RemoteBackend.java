@@ -7,6 +7,8 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.internal.pd.PdAdmin;
+import io.flaredb.client.internal.pd.PdConnection;
 import io.flaredb.client.internal.pd.PlacementClient;
 import io.flaredb.client.internal.pd.RecoveryClient;
 import io.flaredb.client.internal.pd.TimestampStream;
@@ -84,6 +86,8 @@ public final class RemoteBackend implements Backend {
     private final Timer coordinationTimer;
 
     private final PlacementClient placement;
+    private final PdAdmin pdAdmin;
+    private final RegionAdmin regionAdmin;
     private final RemoteKvSender kv;
     private final RemoteKvSender coordinationKv;
     private final RemoteKvSender renewalKv;
@@ -118,7 +122,9 @@ public final class RemoteBackend implements Backend {
         this.coordinationTimer = threads.newTimer(ClientThreads.LEASE_TIMER);
         this.renewalRetry =
                 new RetryLoop(coordinationTimer, metrics, threads::tryAcquireCoordinationRetry);
-        this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
+        PdConnection pd = new PdConnection(addresses, pdChannels, timer);
+        this.placement = new PlacementClient(pd, retry);
+        this.pdAdmin = new PdAdmin(pd, placement);
         StoreHealth health = new StoreHealth(System::nanoTime);
         RegionLocator locator = new RegionLocator(placement, health);
         StoreRpcClient stores =
@@ -131,6 +137,7 @@ public final class RemoteBackend implements Backend {
         RegionRequestSender regions =
                 new RegionRequestSender(locator, stores, retry, /* staleReads= */ false);
         this.kv = new RemoteKvSender(regions, new IdempotentWriter(regions), null);
+        this.regionAdmin = new RegionAdmin(regions, locator, stores, retry);
 
         this.watchChannels = threads.newWatchPool(identity);
         this.watches =
@@ -162,7 +169,7 @@ public final class RemoteBackend implements Backend {
                         coordinationStores,
                         retry,
                         timer);
-        this.timestamps = new TimestampStream(placement, timer);
+        this.timestamps = new TimestampStream(pd, timer);
         RelaySelector.install(
                 new RelaySelector.Pools(
                         probeChannels,
@@ -255,15 +262,14 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public <Q, R> CompletableFuture<R> queryPd(
-            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        return placement.call(method, request, deadline);
+    public <Q, R> R queryPd(MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return pdAdmin.query(method, request, deadline);
     }
 
     @Override
-    public <Q, R> CompletableFuture<R> changePd(
+    public <Q, R> R changePd(
             MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
-        return placement.change(method, request, unknownOutcome, deadline);
+        return pdAdmin.change(method, request, unknownOutcome, deadline);
     }
 
     @Override
@@ -272,48 +278,47 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline) {
-        return placement.probeMembers(deadline);
+    public List<MemberProbe> probePdMembers(Deadline deadline) {
+        return pdAdmin.probeMembers(deadline);
     }
 
     @Override
-    public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
-        return regionAdmin().checkWritable(region, deadline);
+    public List<String> checkWritable(RegionInfo region, Deadline deadline) {
+        return regionAdmin.checkWritable(region, deadline);
     }
 
     @Override
-    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
-        return placement.stores(deadline);
+    public List<StoreInfo> stores(Deadline deadline) {
+        return pdAdmin.stores(deadline);
     }
 
     @Override
-    public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
-        return new StoreAdmin(placement, channels, retry).compact(storeId, deadline);
+    public CompactionResult compactStore(long storeId, Deadline deadline) {
+        return new StoreAdmin(placement, pdAdmin, channels, retry).compact(storeId, deadline);
     }
 
     @Override
-    public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
-        return placement.regions(deadline);
+    public List<RegionInfo> regions(Deadline deadline) {
+        return pdAdmin.regions(deadline);
     }
 
     @Override
     public CompletableFuture<SplitRegionResponse> splitRegion(
             Bytes key, boolean autoMerge, Deadline deadline) {
-        return regionAdmin().split(key, autoMerge, deadline);
+        return regionAdmin.split(key, autoMerge, deadline);
     }
 
     @Override
-    public CompletableFuture<Region> mergeRegion(
-            RegionInfo target, long sourceId, Deadline deadline) {
-        return regionAdmin().merge(target.id(), sourceId, deadline);
+    public Region mergeRegion(RegionInfo target, long sourceId, Deadline deadline) {
+        return regionAdmin.merge(target.id(), sourceId, deadline);
     }
 
     public RegionAdmin regionAdmin() {
-        return new RegionAdmin(kv.reader());
+        return regionAdmin;
     }
 
     public RecoveryClient recovery() {
-        return new RecoveryClient(placement, retry);
+        return new RecoveryClient(pdAdmin, retry);
     }
 
     @Override

@@ -1,6 +1,8 @@
 package io.flaredb.client.internal.retry;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.VirtualThreads;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -104,6 +106,12 @@ public final class RetryLoop implements AutoCloseable {
      */
     public <A> CompletableFuture<A> run(Deadline deadline, Supplier<CompletableFuture<A>> attempt) {
         return run(deadline, context -> attempt.get());
+    }
+
+    /** Like {@link #run(Deadline, Supplier)}, for attempts that block. Waits for the result. */
+    @CanIgnoreReturnValue
+    public <A> A call(Deadline deadline, Supplier<A> attempt) {
+        return VirtualThreads.join(run(deadline, () -> VirtualThreads.start(attempt)));
     }
 
     /** Runs attempts that may overlap. The first successful attempt determines the result. */

@@ -3,27 +3,21 @@ package io.flaredb.client.internal.spi;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
-import io.grpc.MethodDescriptor;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
  * A remote cluster or an embedded store. Arguments have already been validated.
  *
- * <p>Methods neither block nor throw: a future fails with a {@link FlareDbException}, at the latest
- * when the deadline expires. Futures may complete on any thread, including the caller's, so
- * dependent stages must not block. Implementations are thread-safe.
+ * <p>The methods declared here neither block nor throw: a future fails with a {@link
+ * FlareDbException}, at the latest when the deadline expires. Futures may complete on any thread,
+ * including the caller's, so dependent stages must not block. Implementations are thread-safe.
  */
-public interface Backend extends AutoCloseable {
+public interface Backend extends AdminBackend, AutoCloseable {
     /** Returns the sender for all key-value requests. */
     KvSender kv();
 
@@ -76,45 +70,13 @@ public interface Backend extends AutoCloseable {
 
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
 
-    /** Calls a read-only RPC of the placement driver. The backend fills in the cluster ID. */
-    <Q, R> CompletableFuture<R> queryPd(
-            MethodDescriptor<Q, R> method, Q request, Deadline deadline);
-
-    /**
-     * Like {@link #queryPd}, for an idempotent RPC that changes metadata.
-     *
-     * @param unknownOutcome starts the message if the outcome is unknown, for example "the store
-     *     may have been removed"
-     */
-    <Q, R> CompletableFuture<R> changePd(
-            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline);
-
     CompletableFuture<Long> clusterId(Deadline deadline);
-
-    /** Probes each member of the placement driver. An embedded store lists none. */
-    CompletableFuture<List<MemberProbe>> probePdMembers(Deadline deadline);
-
-    /**
-     * Completes with its leader's warnings if the region could commit a write now. Writes nothing.
-     */
-    CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline);
-
-    CompletableFuture<List<StoreInfo>> stores(Deadline deadline);
-
-    CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline);
-
-    CompletableFuture<List<RegionInfo>> regions(Deadline deadline);
 
     /**
      * Splits the region that contains a key. A request that may have been applied is not retried.
      */
     CompletableFuture<SplitRegionResponse> splitRegion(
             Bytes key, boolean autoMerge, Deadline deadline);
-
-    /**
-     * Merges a region into its left neighbor on the same stores. Retries like {@link #splitRegion}.
-     */
-    CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline);
 
     /** Ends the in-flight operations as described in {@link FlareDb#close}. Idempotent. */
     @Override

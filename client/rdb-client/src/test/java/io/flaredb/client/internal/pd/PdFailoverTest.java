@@ -206,8 +206,8 @@ class PdFailoverTest {
 
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = TestPools.plaintext()) {
-            PlacementClient client =
-                    new PlacementClient(leader, channels, new RetryLoop(timer), timer);
+            var connection = new PdConnection(leader, channels, timer);
+            PlacementClient client = new PlacementClient(connection, new RetryLoop(timer));
             client.route(KEY, deadline).join(); // finds the leader
             members.get(0).hangs =
                     () -> {
@@ -217,9 +217,9 @@ class PdFailoverTest {
 
             // Both members would respond to a probe that had any time.
             assertThat(
-                            client.probeMembers(
-                                            deadline.withMinAttemptNanos(deadline::timeoutNanos))
-                                    .join())
+                            new PdAdmin(connection, client)
+                                    .probeMembers(
+                                            deadline.withMinAttemptNanos(deadline::timeoutNanos)))
                     .extracting(MemberProbe::isUp)
                     .containsExactly(true, false, false);
         }

@@ -205,7 +205,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry, timer);
+            PlacementClient driver = new PlacementClient(connection(channels, timer), retry);
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
             RegionLocator locator = new RegionLocator(driver, new StoreHealth(System::nanoTime));
             placement.hangs = () -> true;
@@ -226,7 +226,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry, timer);
+            PlacementClient driver = new PlacementClient(connection(channels, timer), retry);
             placement.hangs = () -> true;
             var longRunning = driver.clusterId(Deadline.after(Duration.ofDays(1)));
 
@@ -259,12 +259,9 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         }
     }
 
-    private PlacementClient driver(ChannelPool channels, RetryLoop retry, Timer timer) {
-        return new PlacementClient(
-                List.of(HostAndPort.parseReachable(placementServer.address())),
-                channels,
-                retry,
-                timer);
+    private PdConnection connection(ChannelPool channels, Timer timer) {
+        return new PdConnection(
+                List.of(HostAndPort.parseReachable(placementServer.address())), channels, timer);
     }
 
     @Test
@@ -290,13 +287,15 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry, timer);
+            PdConnection connection = connection(channels, timer);
+            PlacementClient driver = new PlacementClient(connection, retry);
+            PdAdmin admin = new PdAdmin(connection, driver);
             List<RegionRoute> routes = placement.routes;
             placement.clusterId = 78;
             placement.routes = List.of();
             assertThatThrownBy(driver.route(KEY, Deadline.after(Duration.ofSeconds(30)))::join)
                     .hasMessageContaining("cluster 78 has no store yet");
-            assertThat(driver.stores(Deadline.after(Duration.ofSeconds(30))).join()).isNotNull();
+            assertThat(admin.stores(Deadline.after(Duration.ofSeconds(30)))).isNotNull();
 
             placement.clusterId = 77;
             placement.routes = routes;
@@ -311,12 +310,14 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = TestPools.plaintext();
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry, timer);
+            PdConnection connection = connection(channels, timer);
+            PlacementClient driver = new PlacementClient(connection, retry);
+            PdAdmin admin = new PdAdmin(connection, driver);
             driver.routeOfRegion(1, Deadline.after(Duration.ofSeconds(30))).join();
 
             placement.clusterId = 78;
 
-            assertThatThrownBy(driver.stores(Deadline.after(Duration.ofSeconds(30)))::join)
+            assertThatThrownBy(() -> admin.stores(Deadline.after(Duration.ofSeconds(30))))
                     .hasMessageContaining("belongs to cluster 78");
         }
     }

@@ -165,11 +165,11 @@ class TimestampRecoveryTest extends SingleStoreFixture {
     /** The leader is already known, so the first caller starts the gRPC call on its own thread. */
     private TimestampStream stream(ClientInterceptor... interceptors) {
         HostAndPort address = HostAndPort.parseReachable(placementServer.address());
-        PlacementClient client =
-                new PlacementClient(List.of(address), channels, new RetryLoop(timer), timer);
+        var connection = new PdConnection(List.of(address), channels, timer);
+        PlacementClient client = new PlacementClient(connection, new RetryLoop(timer));
         client.callWithRetry(Deadline.after(WAIT), WAIT, attempt -> client.route(KEY, attempt))
                 .join();
-        return new TimestampStream(client, timer, List.of(interceptors));
+        return new TimestampStream(connection, timer, List.of(interceptors));
     }
 
     private static final class FirstCallHooks implements ClientInterceptor {

@@ -9,7 +9,6 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.TestPools;
 import io.flaredb.client.scripted.SingleStoreFixture;
@@ -242,9 +241,7 @@ class TimestampStreamTest extends SingleStoreFixture {
 
     private TimestampStream stream(ChannelPool channels, Timer timer) {
         HostAndPort address = HostAndPort.parseReachable(placementServer.address());
-        return new TimestampStream(
-                new PlacementClient(List.of(address), channels, new RetryLoop(timer), timer),
-                timer);
+        return new TimestampStream(new PdConnection(List.of(address), channels, timer), timer);
     }
 
     @Test

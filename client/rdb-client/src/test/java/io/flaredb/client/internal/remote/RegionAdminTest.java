@@ -12,6 +12,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.region.GetHashResponse;
 import io.grpc.Status;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -98,6 +99,26 @@ class RegionAdminTest extends ReplicatedFixture {
                                 + " %s is unavailable: store 4 does not catch up",
                         storeServer.address());
         assertThat(firstRegions.requests).hasSize(1);
+    }
+
+    @Test
+    void reportsUnknownOutcomeOfAChangeWhoseCallerIsInterrupted() {
+        CompletableFuture<Boolean> callerLeft = new CompletableFuture<>();
+        Thread caller = Thread.currentThread();
+        firstRegions.failure = Status.UNAVAILABLE;
+        firstRegions.beforeFailure =
+                () -> {
+                    caller.interrupt();
+                    callerLeft.join();
+                };
+        try {
+            assertThatThrownBy(() -> db.cluster().addPeer(1, 4))
+                    .isInstanceOf(OutcomeUnknownException.class)
+                    .hasMessageStartingWith("interrupted while waiting for the response");
+            assertThat(Thread.interrupted()).isTrue();
+        } finally {
+            callerLeft.complete(true);
+        }
     }
 
     @Test
