@@ -246,6 +246,8 @@ class ArchitectureTest {
     private Set<String> serverClassesThatUse(Predicate<AccessTarget> forbidden) {
         return product.stream()
                 .filter(type -> Set.of("server", "etcd").contains(moduleOf(type)))
+                // The simulation replaces the client, with its connections and timers.
+                .filter(type -> !type.getPackageName().equals(ROOT + "server.cluster"))
                 .filter(type ->
                         type.getAccessesFromSelf().stream()
                                 .anyMatch(access -> forbidden.test(access.getTarget())))
