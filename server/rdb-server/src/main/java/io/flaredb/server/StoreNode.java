@@ -6,6 +6,7 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.limit.ProtocolTimeouts;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.Inconsistency;
@@ -16,6 +17,7 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ServerStatus.LocalReplica;
 import io.flaredb.rpc.monitor.ServerStatus.LocalStore;
 import io.flaredb.rpc.time.TaskScheduler;
@@ -31,6 +33,10 @@ import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.cluster.ClusterClient;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.contention.FinishBatcher;
+import io.flaredb.server.contention.KeyReservations;
+import io.flaredb.server.contention.LockWaitQueue;
+import io.flaredb.server.contention.WaitQueues;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.extension.NamespaceGuard;
@@ -56,6 +62,7 @@ import io.flaredb.server.traffic.RequestErrors;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
+import io.flaredb.server.write.WritePipeline;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.engine.StoreFormat;
 import io.flaredb.storage.meta.ProcessRole;
@@ -110,6 +117,7 @@ public final class StoreNode implements AutoCloseable {
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final LeaseMonitor leases;
+    private final LockWaitQueue lockWaits;
     private final TransactionCoordinator transactions;
     private final SnapshotCoordinator snapshots;
     private final SnapshotParticipant snapshotSteps;
@@ -183,6 +191,21 @@ public final class StoreNode implements AutoCloseable {
                         options.environment().newMetricGroup(),
                         onFatal);
         shutdown.add(Phase.STORAGE, historyRetention::close);
+        MetricGroup waitMetrics = options.environment().newMetricGroup();
+        shutdown.add(Phase.REQUESTS, waitMetrics::close);
+        var waitQueues =
+                new WaitQueues(scheduler.newSerialExecutor("lock-waits"), scheduler::nanoTime);
+        shutdown.add(Phase.REQUESTS, waitQueues::close);
+        var finishes = new FinishBatcher(waitQueues);
+        long waitBytes = HeapBudget.LOCK_WAITS.bytes() / 2;
+        var reservations = new KeyReservations(waitQueues, waitBytes, waitMetrics);
+        this.lockWaits =
+                new LockWaitQueue(
+                        waitQueues,
+                        finishes,
+                        waitBytes,
+                        ProtocolTimeouts.MAX_QUEUE_WAIT,
+                        waitMetrics);
         this.transactions =
                 new TransactionCoordinator(
                         loop,
@@ -198,7 +221,7 @@ public final class StoreNode implements AutoCloseable {
                         engine,
                         router,
                         readPool,
-                        transactions.lockWaits(),
+                        lockWaits,
                         options.watchLimits(),
                         options.environment(),
                         onFatal);
@@ -236,7 +259,7 @@ public final class StoreNode implements AutoCloseable {
                         engine::compactionBacklog,
                         options.environment().newMetricGroup());
         shutdown.add(Phase.REQUESTS, writeThrottle::close);
-        this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
+        this.writeAdmission = new WriteAdmission(engine, HeapBudget.WRITES.bytes());
         this.traffic = new TrafficMeter(options.environment().clock()::nanoTime);
         traffic.addLimitMeters(options.environment().newMetricGroup());
         this.namespaceGuard =
@@ -247,7 +270,14 @@ public final class StoreNode implements AutoCloseable {
                         router,
                         readPool,
                         readConsistency,
-                        writeAdmission,
+                        new WritePipeline(
+                                finishes,
+                                lockWaits,
+                                leases.checker(),
+                                writeAdmission,
+                                writeThrottle),
+                        lockWaits,
+                        reservations,
                         options.environment(),
                         clusterVersion,
                         leases,
@@ -326,7 +356,7 @@ public final class StoreNode implements AutoCloseable {
                             traffic,
                             historyRetention,
                             leases,
-                            transactions.lockWaits(),
+                            lockWaits,
                             namespaceGuard,
                             this::fail);
             runtime =
@@ -643,7 +673,7 @@ public final class StoreNode implements AutoCloseable {
             @Override
             public <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request) {
                 return handler.executeAsNode(
-                        method, request, currentLoop.get().orElse(WriteAdmission.UNBATCHED));
+                        method, request, currentLoop.get().orElse(WritePipeline.UNBATCHED));
             }
         };
     }

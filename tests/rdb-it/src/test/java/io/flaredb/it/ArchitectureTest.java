@@ -215,7 +215,6 @@ class ArchitectureTest {
 
                         // Watches and forwarding.
                         "RangeIndex",
-                        "KvProxy",
                         "WatchProxy",
                         // Admission, sampling and the timeouts of single requests.
                         "AdmissionControl",

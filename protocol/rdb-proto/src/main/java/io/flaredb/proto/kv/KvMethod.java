@@ -456,6 +456,11 @@ public final class KvMethod<Q, R> {
         return kind;
     }
 
+    /** Returns whether this method renews leases, which must succeed under overload. */
+    public boolean isRenewal() {
+        return this == LEASE_KEEP_ALIVE || this == EXTENSION_RENEW;
+    }
+
     /** Returns the descriptor of the unary RPC. */
     public MethodDescriptor<Q, R> descriptor() {
         return descriptor;

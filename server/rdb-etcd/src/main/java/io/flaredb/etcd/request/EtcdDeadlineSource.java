@@ -53,6 +53,7 @@ final class EtcdDeadlineSource implements DeadlineSource {
                 (namespace, stored) ->
                         pacers.computeIfAbsent(namespace, _ -> new SweepPacer())
                                 .pace(stored, region.clock()::nowMillis);
+        LargeWriteWaitList largeWrites = LargeWriteWaitList.of(region);
         ExpiryObserver observer =
                 new ExpiryObserver() {
                     @Override
@@ -71,16 +72,16 @@ final class EtcdDeadlineSource implements DeadlineSource {
                                         deadlineOf(layout, change.key(), change.stored(), paced));
                             }
                             if (layout != null && layout.isState(change.key())) {
-                                region.largeWrites().setPending(hasPendingWrite(change.stored()));
+                                largeWrites.setPending(hasPendingWrite(change.stored()));
                             }
                         }
                     }
                 };
-        region.largeWrites().setPending(false); // a removed observer may have reported once more
+        largeWrites.setPending(false); // a removed observer may have reported once more
         region.stateMachine().addExpiryObserver(observer);
         return () -> {
             region.stateMachine().removeExpiryObserver(observer);
-            region.largeWrites().setPending(false); // only the leader observes the end
+            largeWrites.setPending(false); // only the leader observes the end
         };
     }
 

@@ -12,6 +12,7 @@ import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.request.LargeWriteQueues.Scheduling;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Command.Extension.Kind;
 import io.flaredb.kv.command.CommandResult;
@@ -23,10 +24,11 @@ import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
-import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -52,6 +54,7 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     private final SnapshotViews snapshots = new SnapshotViews();
     private final KeyCounts counts = new KeyCounts();
+    private final LargeWriteQueues largeWrites = new LargeWriteQueues();
 
     @Override
     public String type() {
@@ -93,22 +96,21 @@ public final class EtcdStoreExtension implements StoreExtension {
                 EtcdValidator.check(request.getTxn());
                 yield keyOperation(request, call, reads, entries);
             }
-            case COMPACT -> update(WRITE_ALL, request, call, Kind.DELETE, true, call.payload());
+            case COMPACT -> maintenance(WRITE_ALL, request, call, /* needsStamp= */ true);
             case LEASE_GRANT -> {
                 if (request.getLeaseGrant().getID() == 0) {
                     throw new IllegalArgumentException("lease ID is 0; the node must choose one");
                 }
-                yield leaseUpdate(request, call, Kind.WRITE);
+                yield leaseUpdate(request, call, Kind.WRITE, /* isBlocked= */ false);
             }
             case AUTO_COMPACTION -> {
                 Retention retention = request.getAutoCompaction();
                 if (retention.getAgeMs() <= 0 && retention.getRevisions() <= 0) {
                     throw new IllegalArgumentException("the retention is not positive");
                 }
-                yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
+                yield maintenance(Permissions.ADMIN, request, call, /* needsStamp= */ true);
             }
-            case LEASE_REVOKE ->
-                    leaseUpdate(request, call, Kind.DELETE).blockedIf(reads.isBlocked(request));
+            case LEASE_REVOKE -> leaseUpdate(request, call, Kind.DELETE, reads.isBlocked(request));
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {
@@ -116,23 +118,25 @@ public final class EtcdStoreExtension implements StoreExtension {
                             "request renews %d leases; the maximum is %d"
                                     .formatted(count, MAX_RENEWALS));
                 }
-                yield leaseUpdate(request, call, Kind.RENEWAL);
+                yield leaseUpdate(request, call, Kind.RENEWAL, /* isBlocked= */ false);
             }
             case HISTORY -> new HistoryQuery(engine, request.getHistory()).toOperation(reads);
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
-            case IMPORT_STEP -> ImportOperations.step(call, request);
+            case IMPORT_STEP ->
+                    ImportOperations.step(call, request, largeWrites.stage(Scheduling.IMMEDIATE));
             case IMPORT_READ -> ImportOperations.read(engine, call, request.getImportRead());
             case SNAPSHOT_STEP -> snapshots.prepare(engine, call, request.getSnapshotStep());
             case LEASE_PAGE -> reads.leasePage(request.getLeasePage());
             case LEASE_LEASES -> reads.leases();
-            case POLICY_CHANGE -> adminUpdate(request, call);
+            case POLICY_CHANGE ->
+                    maintenance(Permissions.ADMIN, request, call, /* needsStamp= */ false);
             case READ_POLICY -> reads.policy();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();
             case HASH -> new MaintenanceReads(engine, reads).hash(request.getHash());
             case ALARM ->
                     RequestTraits.changesAlarm(request)
-                            ? adminUpdate(request, call)
+                            ? maintenance(Permissions.ADMIN, request, call, /* needsStamp= */ false)
                             : new MaintenanceReads(engine, reads).alarms();
             case DUE_WORK, REQUEST_NOT_SET ->
                     throw new IllegalArgumentException(
@@ -145,6 +149,12 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public @Nullable String warning(StorageEngine engine, RegionPeer region, Namespace namespace) {
         return HistoryCheck.DEFAULT.warning(engine, region, namespace);
+    }
+
+    @Override
+    public CompletableFuture<?> awaitUnblocked(
+            RegionPeer region, String user, int sizeBytes, @Nullable Duration timeout) {
+        return largeWrites.awaitEnd(region, user, sizeBytes, timeout);
     }
 
     private static KeySpaceRequest decode(ByteString payload) {
@@ -162,40 +172,35 @@ public final class EtcdStoreExtension implements StoreExtension {
         }
     }
 
-    private static ExtensionOperation keyOperation(
+    private ExtensionOperation keyOperation(
             KeySpaceRequest request, ExtensionCall call, KeySpaceReads reads, EntryReads entries) {
         Permissions permissions = permissionsOf(request, call);
         if (RequestTraits.isRead(request)) {
             return entries.transaction(permissions, request);
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
-        return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
-                .blockedIf(reads.isBlocked(request));
+        var command = commandOf(call, kind, request.getIsExpensive(), call.payload());
+        return update(permissions, request, call, command, reads.isBlocked(request));
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
         return call.isAdmin() ? Permissions.NONE : RequestTraits.permissionsOf(request);
     }
 
-    private static ExtensionOperation.Update leaseUpdate(
-            KeySpaceRequest request, ExtensionCall call, Kind kind) {
+    private ExtensionOperation.Update leaseUpdate(
+            KeySpaceRequest request, ExtensionCall call, Kind kind, boolean isBlocked) {
         var caller = LeaseCaller.newBuilder().setUser(call.user()).setAdmin(call.isAdmin());
+        ByteString payload = request.toBuilder().setCaller(caller).build().toByteString();
         return update(
-                Permissions.NONE,
-                request,
-                call,
-                kind,
-                true,
-                request.toBuilder().setCaller(caller).build().toByteString());
+                Permissions.NONE, request, call, commandOf(call, kind, true, payload), isBlocked);
     }
 
-    private static ExtensionOperation.Update update(
+    private ExtensionOperation.Update update(
             Permissions permissions,
             KeySpaceRequest request,
             ExtensionCall call,
-            Kind kind,
-            boolean needsStamp,
-            ByteString payload) {
+            Command.Extension command,
+            boolean isBlocked) {
         if (!request
                 .getIsExpensive()) { // the node's fields must not make a checked write too large
             EtcdValidator.checkWriteSize(
@@ -206,9 +211,11 @@ public final class EtcdStoreExtension implements StoreExtension {
 
         return new ExtensionOperation.Update(
                 permissions,
-                new Command.Extension(
-                        call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
-                request.getIsExpensive() ? Scheduling.EXPENSIVE : Scheduling.IMMEDIATE,
+                command,
+                largeWrites.stage(
+                        request.getIsExpensive()
+                                ? Scheduling.EXPENSIVE
+                                : isBlocked ? Scheduling.BLOCKED : Scheduling.IMMEDIATE),
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }
@@ -237,7 +244,22 @@ public final class EtcdStoreExtension implements StoreExtension {
         return response;
     }
 
-    private static ExtensionOperation adminUpdate(KeySpaceRequest request, ExtensionCall call) {
-        return update(Permissions.ADMIN, request, call, Kind.DELETE, false, call.payload());
+    private ExtensionOperation maintenance(
+            Permissions permissions,
+            KeySpaceRequest request,
+            ExtensionCall call,
+            boolean needsStamp) {
+        return update(
+                permissions,
+                request,
+                call,
+                commandOf(call, Kind.DELETE, needsStamp, call.payload()),
+                /* isBlocked= */ false);
+    }
+
+    private static Command.Extension commandOf(
+            ExtensionCall call, Kind kind, boolean needsStamp, ByteString payload) {
+        return new Command.Extension(
+                call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray()));
     }
 }

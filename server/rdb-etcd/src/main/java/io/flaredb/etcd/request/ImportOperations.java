@@ -21,7 +21,7 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
-import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
+import io.flaredb.server.write.WriteStage;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -35,7 +35,8 @@ final class ImportOperations {
 
     private ImportOperations() {}
 
-    static ExtensionOperation step(ExtensionCall call, KeySpaceRequest request) {
+    static ExtensionOperation step(
+            ExtensionCall call, KeySpaceRequest request, WriteStage firstStage) {
         ImportStep step = request.getImportStep();
 
         if (step.getId() == 0 || step.getRevision() < 1 || step.getRevision() > MAX_REVISION) {
@@ -58,7 +59,7 @@ final class ImportOperations {
                         Command.Extension.Kind.WRITE,
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
-                Scheduling.IMMEDIATE,
+                firstStage,
                 result -> ByteStrings.toProto(result.retained()),
                 AdminActions.auditOf(request, call));
     }

@@ -16,6 +16,8 @@ import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.StateRequest;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
@@ -25,7 +27,9 @@ import io.flaredb.proto.pd.Inconsistency;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.StoreNode;
+import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
@@ -53,6 +57,7 @@ public final class KeySpaceClient {
     /** How long a method that needs no quorum waits for one. Patroni waits for at least 1 s. */
     static final Duration REFRESH_TIMEOUT = Duration.ofMillis(500);
 
+    private static final Duration CAPACITY_CHECK_INTERVAL = Duration.ofMillis(20);
     private static final RequestContext REFRESH = asNode(Duration.ofSeconds(2));
     static final KeySpaceRequest STATE =
             KeySpaceRequest.newBuilder().setState(StateRequest.getDefaultInstance()).build();
@@ -377,6 +382,7 @@ public final class KeySpaceClient {
         private final KvMethod<ExtensionRequest, ExtensionResponse> method;
         private final ExtensionRequest request;
         private RequestContext context;
+        private @Nullable Deadline sendableBy;
 
         Attempt(
                 KvMethod<ExtensionRequest, ExtensionResponse> method,
@@ -398,6 +404,12 @@ public final class KeySpaceClient {
 
         @Override
         public void fail(RequestFailure failure) {
+            if (failure.code() == RequestFailure.Code.RESOURCE_EXHAUSTED
+                    && failure.cause() instanceof BlockedException blocked
+                    && blocked.reason() == RejectionReason.RESPONSE_MEMORY) {
+                repeatWhenSendable(blocked);
+                return;
+            }
             EtcdException error = new EtcdException(statusOf(failure).withCause(failure.cause()));
             // After UNAVAILABLE, a write has had no effect.
             if (failure.code() != RequestFailure.Code.UNAVAILABLE
@@ -413,6 +425,31 @@ public final class KeySpaceClient {
                     .exceptionally(_ -> {
                         giveUp(error);
                         return null;
+                    });
+        }
+
+        /** Repeats a read whose response could not be buffered. etcd's clients would not retry. */
+        private void repeatWhenSendable(BlockedException cause) {
+            if (sendableBy == null) {
+                sendableBy =
+                        Deadline.after(
+                                KvProxy.timeoutFor(context.remainingTime()), context::isCancelled);
+            }
+            if (sendableBy.isExpired()) {
+                sendableBy = null;
+                fail(
+                        RequestFailure.noEffect(
+                                RequestFailure.Code.UNAVAILABLE, cause.reason().message(), cause));
+                return;
+            }
+            scheduler()
+                    .delayedExecutor(CAPACITY_CHECK_INTERVAL)
+                    .execute(() -> {
+                        if (context.hasResponseCapacity()) {
+                            start();
+                        } else {
+                            repeatWhenSendable(cause);
+                        }
                     });
         }
 

@@ -54,6 +54,8 @@ import io.flaredb.etcd.proto.SnapshotStep;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.request.EtcdStoreExtension;
+import io.flaredb.etcd.request.LargeWriteQueues;
+import io.flaredb.etcd.request.LargeWriteQueues.Scheduling;
 import io.flaredb.etcd.snapshot.EtcdSnapshotWriter;
 import io.flaredb.etcd.snapshot.SnapshotPages;
 import io.flaredb.kv.apply.KvStateMachine;
@@ -72,7 +74,6 @@ import io.flaredb.rpc.bytes.ByteStrings;
 import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
-import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -321,11 +322,11 @@ class EtcdStateMachineTest {
         putKeys(0, "a", "b", "c", "d");
 
         startWrite(delete("a", "e"));
-        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.BLOCKED);
-        assertThat(preparePut("x").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
+        assertThat(schedulingOfPut("d")).isEqualTo(Scheduling.BLOCKED);
+        assertThat(schedulingOfPut("x")).isEqualTo(Scheduling.IMMEDIATE);
 
         finishWrite();
-        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
+        assertThat(schedulingOfPut("d")).isEqualTo(Scheduling.IMMEDIATE);
     }
 
     @Test
@@ -336,15 +337,16 @@ class EtcdStateMachineTest {
 
         applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
 
-        assertThat(preparePut("d").scheduling()).isEqualTo(Scheduling.BLOCKED);
-        assertThat(preparePut("x").scheduling()).isEqualTo(Scheduling.IMMEDIATE);
+        assertThat(schedulingOfPut("d")).isEqualTo(Scheduling.BLOCKED);
+        assertThat(schedulingOfPut("x")).isEqualTo(Scheduling.IMMEDIATE);
     }
 
-    private ExtensionOperation.Update preparePut(String key) {
+    private Scheduling schedulingOfPut(String key) {
         ByteString payload = request().setPut(put(key, "")).build().toByteString();
         var call =
                 new ExtensionCall(LAYOUT.namespace(), payload, "", true, false, _ -> true, _ -> {});
-        return (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
+        var update = (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
+        return ((LargeWriteQueues.Stage) update.firstStage()).scheduling();
     }
 
     /** Several short runs, because every step verifies a backup of the whole history. */

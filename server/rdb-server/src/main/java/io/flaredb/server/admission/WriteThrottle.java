@@ -5,7 +5,6 @@ import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.limit.ProtocolTimeouts;
 import io.flaredb.proto.meta.Region;
@@ -18,7 +17,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -69,15 +67,13 @@ public final class WriteThrottle implements AutoCloseable {
     }
 
     /**
-     * Starts a proposal when its window has capacity, or fails with ServerIsBusy.
+     * Completes when a write's window has capacity, or fails with ServerIsBusy. The caller must
+     * complete the permit.
      *
      * @param remaining the time until the caller's deadline, or null if it has none
      */
-    <R> CompletableFuture<R> submit(
-            Region region,
-            int sizeBytes,
-            @Nullable Duration remaining,
-            Supplier<CompletableFuture<R>> proposal) {
+    public CompletableFuture<CongestionWindow.Permit> acquire(
+            Region region, int sizeBytes, @Nullable Duration remaining) {
         Deadline deadline =
                 Deadline.after(
                         remaining == null || remaining.compareTo(MAX_TIMEOUT) > 0
@@ -90,20 +86,20 @@ public final class WriteThrottle implements AutoCloseable {
                     if (permit == null) {
                         throw RegionErrors.serverIsBusy(RejectionReason.WRITE_THROTTLE);
                     }
-                    return startAfter(backpressure.delayNanos(), proposal)
-                            .whenComplete((_, failure) -> permit.complete(failure == null));
+                    return afterBackpressure(permit);
                 });
     }
 
     /** The write holds its permit during the delay, so the window shrinks. */
-    private <R> CompletableFuture<R> startAfter(
-            long delayNanos, Supplier<CompletableFuture<R>> proposal) {
+    private CompletableFuture<CongestionWindow.Permit> afterBackpressure(
+            CongestionWindow.Permit permit) {
+        long delayNanos = backpressure.delayNanos();
         if (delayNanos == 0) {
-            return Futures.started(proposal);
+            return CompletableFuture.completedFuture(permit);
         }
-        CompletableFuture<Boolean> due = new CompletableFuture<>();
-        timer.after(delayNanos, () -> due.complete(true));
-        return due.thenCompose(_ -> proposal.get());
+        CompletableFuture<CongestionWindow.Permit> due = new CompletableFuture<>();
+        timer.after(delayNanos, () -> due.complete(permit));
+        return due;
     }
 
     private CongestionWindow windowOf(Region region, int sizeBytes) {

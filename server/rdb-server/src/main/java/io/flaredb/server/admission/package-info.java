@@ -1,7 +1,6 @@
 /**
  * Admission control: bounds the memory and threads that accepted requests use, and applies
- * backpressure with {@code ServerIsBusy} when a bound is reached. It also orders the updates of a
- * contended key.
+ * backpressure with {@code ServerIsBusy} when a bound is reached.
  *
  * <p>Any thread may submit a request, and submitting never blocks. The {@code read-N} threads run
  * the reads that may wait for the disk.

@@ -6,8 +6,8 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
-import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.write.WriteStage;
 import io.grpc.Status;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -68,24 +68,16 @@ public sealed interface ExtensionOperation {
     /**
      * A write, which the Raft log orders.
      *
-     * @param scheduling how it waits for large writes
+     * @param firstStage orders it among the requests of the extension, and decides whether it is
+     *     repeated after the state machine has blocked it
      * @param audit describes an administrative action, or returns null if it was not attempted.
      *     Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
-            Scheduling scheduling,
+            WriteStage firstStage,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, @Nullable AuditEntry> audit)
-            implements ExtensionOperation {
-        /**
-         * Returns a write that first waits for the pending one. An expensive write waits anyway.
-         */
-        public Update blockedIf(boolean isBlocked) {
-            return isBlocked && scheduling == Scheduling.IMMEDIATE
-                    ? new Update(permissions, command, Scheduling.BLOCKED, response, audit)
-                    : this;
-        }
-    }
+            implements ExtensionOperation {}
 }

@@ -1,12 +1,15 @@
 package io.flaredb.server.extension;
 
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
 import java.util.List;
 import java.util.ServiceLoader;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,4 +48,13 @@ public interface StoreExtension {
      * @throws IllegalArgumentException if it is invalid
      */
     ExtensionOperation prepare(StorageEngine engine, ExtensionCall call);
+
+    /**
+     * Completes when a query that has thrown {@link BlockedException} may be repeated, or fails.
+     * Never blocks.
+     *
+     * @param timeout the time for which the caller waits, or null if it has set no limit
+     */
+    CompletableFuture<?> awaitUnblocked(
+            RegionPeer region, String user, int sizeBytes, @Nullable Duration timeout);
 }

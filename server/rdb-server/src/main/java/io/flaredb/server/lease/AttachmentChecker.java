@@ -5,9 +5,7 @@ import com.google.common.collect.Iterables;
 import com.google.common.collect.SetMultimap;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.bytes.internal.AlignedLeaseIds;
 import io.flaredb.kv.lease.LeaseRanges;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
@@ -15,21 +13,22 @@ import io.flaredb.rpc.bytes.LeaseRangeMessages;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.runtime.HeapBudget;
 import io.flaredb.runtime.RejectionReason;
-import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.function.BiConsumer;
-import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
+import java.util.function.BooleanSupplier;
 
 /** Checks the writes that attach keys to the leases of other regions. Never blocks. Thread-safe. */
 public final class AttachmentChecker {
@@ -44,28 +43,42 @@ public final class AttachmentChecker {
     }
 
     /**
-     * Makes sure that the leases of a write are live and list its keys, and then proposes the
-     * write. The deletion of their keys waits for the write, so it cannot miss a key. A deletion on
-     * another leader does not wait, so the write must be proposed in the tenure in which it was
-     * checked.
+     * The check of one write.
      *
-     * @param keysByLease the leases of other regions; the state machine checks those of its own
-     * @param isScreened whether the check must not reveal the regions of the IDs
-     * @param propose receives null to propose {@code command}, or the command that replaces it
-     *     because a lease has ended
-     * @return fails with ServerIsBusy if the region of a lease is unavailable
+     * @param endedLease completes with a lease that has ended, or empty if all are live and list
+     *     the keys. Fails with ServerIsBusy if the region of a lease is unavailable.
+     * @param end must run when the write has its result. The deletion of the leases' keys waits for
+     *     it, and so cannot miss a key.
+     */
+    public record Check(CompletableFuture<Optional<Bytes>> endedLease, Runnable end) {
+        private static final Check NOT_NEEDED =
+                new Check(CompletableFuture.completedFuture(Optional.empty()), () -> {});
+    }
+
+    /**
+     * Begins to check the leases of other regions; the state machine checks those of its own. A
+     * deletion on another leader does not wait for the write, so it must be proposed in the tenure
+     * in which it was checked.
+     *
+     * @param attached the keys of the write, by lease ID
+     * @param mustNotSeeBoundaries whether the check must not reveal the regions of the IDs
      * @throws RegionException ServerIsBusy, if too many requests are waiting
      */
-    public <R> CompletableFuture<R> attach(
-            LeaderTenure tenure,
-            Command command,
+    public Check begin(
+            Map<Bytes, List<Bytes>> attached,
+            KeyRange region,
             String user,
-            Map<Bytes, List<Bytes>> keysByLease,
-            boolean isScreened,
-            Function<@Nullable Command, CompletableFuture<R>> propose) {
-        var reserved =
-                budget.tryReserveRequest(
-                        user, RaftCommandCodec.sizeOf(new RaftCommand.Write(command)), false);
+            int sizeBytes,
+            BooleanSupplier mustNotSeeBoundaries) {
+        boolean isScreened =
+                !attached.keySet().stream().allMatch(AlignedLeaseIds::isAligned)
+                        && mustNotSeeBoundaries.getAsBoolean();
+        Map<Bytes, List<Bytes>> keysByLease = new LinkedHashMap<>(attached);
+        keysByLease.keySet().removeIf(id -> isOwn(id, region, isScreened));
+        if (keysByLease.isEmpty()) {
+            return Check.NOT_NEEDED;
+        }
+        var reserved = budget.tryReserveRequest(user, sizeBytes, false);
         if (reserved == null) {
             throw RegionErrors.serverIsBusy(RejectionReason.WAIT_MEMORY);
         }
@@ -79,23 +92,29 @@ public final class AttachmentChecker {
                 Iterables.partition(keysByLease.keySet(), LeaseLookup.MAX_LEASES_WITH_RANGES)) {
             checked =
                     Futures.after(
-                            checked,
-                            () -> check(leaseIds, keysByLease, tenure.range(), isScreened, ended));
+                            checked, () -> check(leaseIds, keysByLease, region, isScreened, ended));
         }
-        return checked.exceptionally(
-                        failure -> {
-                            throw LeaseLookup.unavailable(failure);
-                        })
-                .thenCompose(_ ->
-                        propose.apply(
-                                ended.isEmpty()
-                                        ? null
-                                        : new Command.RejectEndedLease(ended.first())))
-                .whenComplete((_, _) -> {
+        return new Check(
+                checked.handle((_, failure) -> {
+                    if (failure != null) {
+                        throw LeaseLookup.unavailable(failure);
+                    }
+                    return ended.stream().findFirst();
+                }),
+                () -> {
                     unregister(keysByLease.keySet(), finished);
                     reserved.close();
                     finished.complete(null);
                 });
+    }
+
+    /** A screened check must not depend on which side of the region's boundary an ID lies. */
+    private static boolean isOwn(Bytes leaseId, KeyRange region, boolean isScreened) {
+        if (!isScreened || AlignedLeaseIds.isAligned(leaseId)) {
+            return region.contains(leaseId);
+        }
+        KeyRange neighborhood = AlignedLeaseIds.neighborhood(leaseId);
+        return neighborhood.intersect(region).equals(neighborhood);
     }
 
     /** Reads leases, and adds the ranges that they lack. Collects those that have ended. */

@@ -12,6 +12,7 @@ import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.server.contention.CommitPriority;
 import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
@@ -119,7 +120,7 @@ public final class KvRequestValidator {
                 ranges,
                 request.getScanDigest(),
                 /* isBatch= */ false,
-                request.getPriority());
+                CommitPriority.fromField(request.getPriority()));
     }
 
     private static long sizeOf(List<CasOperation> operations) {

@@ -16,7 +16,6 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
-import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -36,7 +35,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -163,7 +161,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 tryReserve(
                         context.caller().userName(),
                         MemoryBudget.sizeOf((Message) request),
-                        method == KvMethod.LEASE_KEEP_ALIVE || method == KvMethod.EXTENSION_RENEW);
+                        method.isRenewal());
         if (reserved == null) {
             responder.fail(rejection());
             return;
@@ -172,25 +170,16 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
         PageAllowance page =
                 new PageAllowance(budget, context.caller().userName(), deadline, maxResponseBytes);
-        RegionContext user = userOf(context.caller());
-        CompletableFuture<R> outcome = sending.start(user, page, deadline);
-        if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_SCAN) {
-            outcome =
-                    repeatUntilSendable(
-                            outcome,
-                            context,
-                            deadline,
-                            () -> cluster.send(method, request, user, page, deadline));
-        }
-        outcome.whenComplete((response, error) -> {
-            page.release();
-            reserved.close();
-            if (error == null) {
-                respond(method, response, context, responder);
-            } else {
-                responder.fail(classify(method, Futures.unwrap(error)));
-            }
-        });
+        sending.start(userOf(context.caller()), page, deadline)
+                .whenComplete((response, error) -> {
+                    page.release();
+                    reserved.close();
+                    if (error == null) {
+                        respond(method, response, context, responder);
+                    } else {
+                        responder.fail(classify(method, Futures.unwrap(error)));
+                    }
+                });
     }
 
     /** Returns null if the store or the user has no memory for a request. */
@@ -221,32 +210,6 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         return Duration.ofNanos(Math.min(nanos - responseNanos, MAX_TIMEOUT.toNanos()));
     }
 
-    /**
-     * Drops a response that cannot be buffered, and reads it again later. The clients of etcd would
-     * not retry.
-     */
-    private static <R> CompletableFuture<R> repeatUntilSendable(
-            CompletableFuture<R> attempt,
-            RequestContext context,
-            Deadline deadline,
-            Supplier<CompletableFuture<R>> read) {
-        return attempt.thenCompose(response ->
-                context.hasCapacityFor(response)
-                        ? CompletableFuture.completedFuture(response)
-                        : Futures.poll(() -> context.hasResponseCapacity() || deadline.isExpired())
-                                .thenCompose(_ ->
-                                        deadline.isExpired()
-                                                ? CompletableFuture.failedFuture(
-                                                        new UnavailableException(
-                                                                RejectionReason.RESPONSE_MEMORY
-                                                                        .message(),
-                                                                new BlockedException(
-                                                                        RejectionReason
-                                                                                .RESPONSE_MEMORY)))
-                                                : repeatUntilSendable(
-                                                        read.get(), context, deadline, read)));
-    }
-
     /** Returns the context that makes a region check the caller's permissions, not this store's. */
     public static RegionContext userOf(CallerIdentity caller) {
         return caller.kind() == CallerIdentity.Kind.USER
@@ -257,14 +220,11 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 : RegionContext.getDefaultInstance();
     }
 
-    /**
-     * Applies the rules of a local request if callers are not reading their responses. An
-     * extension's reads have waited already, and it handles the responses of its writes.
-     */
+    /** Applies the rules of a local request if callers are not reading their responses. */
     @SuppressWarnings("unchecked") // the copy has the type of the response
     private static <R> void respond(
             KvMethod<?, R> method, R response, RequestContext context, Responder<R> responder) {
-        if (response instanceof ExtensionResponse || context.hasCapacityFor(response)) {
+        if (context.hasCapacityFor(response)) {
             responder.respond(response);
         } else if (method.kind() == KvMethod.Kind.READ) {
             responder.fail(RequestFailure.rejected(RejectionReason.RESPONSE_MEMORY));

@@ -32,7 +32,9 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionVariable;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -54,7 +56,7 @@ public final class RegionPeer {
     private final SnapshotPins pins;
     private final ReplicaMetadata metadata;
     private final RegionProposer proposer;
-    private final LargeWriteWaitList largeWrites;
+    private final Map<Class<?>, Object> extensionState = new ConcurrentHashMap<>(1);
     private final ReplicaSpace space;
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
@@ -98,7 +100,6 @@ public final class RegionPeer {
                         () -> engine.applyState(id).variables().get(RegionVariable.WALL_OFFSET));
         this.pins = new SnapshotPins(engine, id, clock);
         this.proposer = new RegionProposer(this, limiter);
-        this.largeWrites = new LargeWriteWaitList(scheduler);
         this.space = new ReplicaSpace(engine, this);
     }
 
@@ -126,8 +127,9 @@ public final class RegionPeer {
         return proposer;
     }
 
-    public LargeWriteWaitList largeWrites() {
-        return largeWrites;
+    /** Returns what an extension keeps in memory for this replica, and creates it on first use. */
+    public <T> T extensionState(Class<T> type, Function<RegionPeer, T> create) {
+        return type.cast(extensionState.computeIfAbsent(type, _ -> create.apply(this)));
     }
 
     public ReplicaSpace space() {

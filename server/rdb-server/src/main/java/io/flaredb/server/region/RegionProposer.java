@@ -4,11 +4,11 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.GroupState;
 import io.flaredb.runtime.RejectionReason;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** Proposes the log entries of one replica. Never blocks. Thread-safe. */
@@ -19,68 +19,54 @@ public final class RegionProposer {
     private final ProposalBatcher<LeaderTenure> renewals;
 
     private final WriteBarrier barrier = new WriteBarrier();
-    private final PendingProposals pendingProposals;
+    private final PendingProposals pendingProposals = new PendingProposals();
     private volatile boolean drainingTransactions;
-
-    /** Decides when a client command is proposed. */
-    @FunctionalInterface
-    public interface ProposalGate {
-        /** Starts the proposal now or later, or fails without starting it. */
-        CompletableFuture<ApplyResult> submit(Supplier<CompletableFuture<ApplyResult>> proposal);
-    }
 
     RegionProposer(RegionPeer region, ProposalLimiter limiter) {
         this.region = region;
-        this.pendingProposals = new PendingProposals(region);
         this.proposals = new ProposalBatcher<>(this::append, limiter);
         this.renewals = new ProposalBatcher<>(this::append, limiter.withOwnSlots());
     }
 
-    CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return pendingProposals.add(
-                () -> barrier.submit(entry, () -> append(region.state(), entry)),
-                () -> {},
-                applied -> applied);
+    /**
+     * Counts a proposal as in flight, until {@link #endProposal}.
+     *
+     * @throws RegionException ServerIsBusy, while proposals are {@linkplain #pause paused}
+     */
+    public void beginProposal() {
+        pendingProposals.begin();
+    }
+
+    public void endProposal() {
+        pendingProposals.end();
     }
 
     /**
-     * Like {@link LeaderTenure#propose}, but batches a client command with concurrent ones.
+     * Appends a client command together with concurrent ones. The caller must have begun the
+     * proposal and entered the barrier.
      *
      * @param sizeBytes the {@linkplain RaftCommandCodec#sizeOf encoded size} of the command
      * @param tenure the one in which the command was validated
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
-     * @param onComplete always runs, before the returned future completes
-     * @param toResult converts the apply result; an exception fails the future
      */
-    public <R> CompletableFuture<R> propose(
+    public CompletableFuture<ApplyResult> appendBatched(
             RaftCommand.ClientCommand entry,
             int sizeBytes,
             LeaderTenure tenure,
-            Executor executor,
-            ProposalGate gate,
-            Runnable onComplete,
-            Function<ApplyResult, R> toResult) {
-        ProposalBatcher<LeaderTenure> batcher = entry.isRenewal() ? renewals : proposals;
-        Supplier<CompletableFuture<ApplyResult>> proposal =
-                () ->
-                        barrier.submit(
-                                entry,
-                                () ->
-                                        drainingTransactions && isPrepare(entry)
-                                                ? CompletableFuture.failedFuture(
-                                                        RegionErrors.serverIsBusy(
-                                                                RejectionReason.RANGE_CHANGE))
-                                                : batcher.add(entry, sizeBytes, tenure, executor));
-        return pendingProposals.add(
-                () -> {
-                    region.checkNotFrozen();
-                    return gate.submit(proposal);
-                },
-                onComplete,
-                applied -> {
-                    region.dispute().checkAcknowledgement();
-                    return toResult.apply(applied);
-                });
+            Executor executor) {
+        if (drainingTransactions && isPrepare(entry)) {
+            throw RegionErrors.serverIsBusy(RejectionReason.RANGE_CHANGE);
+        }
+        return (entry.isRenewal() ? renewals : proposals).add(entry, sizeBytes, tenure, executor);
+    }
+
+    /** Returns the result of an entry, or throws if it had no effect because the range changed. */
+    public ApplyResult requireInRange(ApplyResult applied) {
+        if (applied instanceof ApplyResult.WrongRange) {
+            region.checkNotFrozen();
+            throw RegionErrors.epochNotMatch(region.descriptor());
+        }
+        return applied;
     }
 
     static boolean isPrepare(RaftCommand entry) {
@@ -96,11 +82,30 @@ public final class RegionProposer {
      */
     public CompletableFuture<ApplyResult> proposeInState(
             GroupState state, long epochVersion, RaftCommand command) {
-        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, command);
-        return pendingProposals.add(
-                () -> barrier.submit(entry, () -> append(state, entry)),
-                () -> {},
-                applied -> applied);
+        return propose(() -> state, new RaftCommand.InEpoch(epochVersion, command));
+    }
+
+    CompletableFuture<ApplyResult> propose(RaftCommand entry) {
+        return propose(region::state, entry);
+    }
+
+    /** Proposes an entry of the store itself, which needs neither admission nor batching. */
+    private CompletableFuture<ApplyResult> propose(Supplier<GroupState> state, RaftCommand entry) {
+        try {
+            beginProposal();
+        } catch (RegionException paused) {
+            return CompletableFuture.failedFuture(paused);
+        }
+        return Futures.started(() -> barrier.enter(entry))
+                .thenCompose(leave ->
+                        Futures.always(Futures.started(() -> append(state.get(), entry)), leave))
+                .handle((applied, failure) -> {
+                    endProposal();
+                    if (failure != null) {
+                        throw RegionErrors.of(region, failure);
+                    }
+                    return requireInRange(applied);
+                });
     }
 
     private CompletableFuture<ApplyResult> append(LeaderTenure tenure, RaftCommand command) {

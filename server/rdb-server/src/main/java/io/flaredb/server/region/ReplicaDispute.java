@@ -60,7 +60,7 @@ public final class ReplicaDispute {
     }
 
     /** Withholds the result of an applied write. A retry reads it from the confirmed data. */
-    void checkAcknowledgement() {
+    public void checkAcknowledgement() {
         if (isOpen) {
             throw new RaftOutcomeUnknownException(
                     "the replicas of region %s were found to differ while the write was in flight"

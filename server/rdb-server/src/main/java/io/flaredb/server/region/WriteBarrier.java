@@ -1,7 +1,6 @@
 package io.flaredb.server.region;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
@@ -13,7 +12,6 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,6 +26,13 @@ public final class WriteBarrier {
 
     @GuardedBy("this") // bounded by WriteAdmission and by the transaction budget
     private final List<CompletableFuture<Boolean>> queued = new ArrayList<>();
+
+    private final CompletableFuture<Runnable> enteredUncounted =
+            CompletableFuture.completedFuture(() -> {});
+    private final CompletableFuture<Runnable> enteredWrite =
+            CompletableFuture.completedFuture(this::leave);
+    private final CompletableFuture<Runnable> enteredPrepare =
+            CompletableFuture.completedFuture(this::leavePrepare);
 
     WriteBarrier() {}
 
@@ -108,14 +113,17 @@ public final class WriteBarrier {
                 : Futures.after(nextEnd(_ -> true), this::whenOpen);
     }
 
-    /** Starts a proposal now, or when the holds have ended. */
-    CompletableFuture<ApplyResult> submit(
-            RaftCommand entry, Supplier<CompletableFuture<ApplyResult>> proposal) {
+    /**
+     * Lets an entry pass now, or when the holds have ended.
+     *
+     * @return completes with the action that the caller must run when its proposal has ended
+     */
+    public CompletableFuture<Runnable> enter(RaftCommand entry) {
         if (RegionProposer.isPrepare(entry)) {
-            return submitPrepare(proposal);
+            return enterPrepare();
         }
         if (!isDelayed(entry)) {
-            return proposal.get();
+            return enteredUncounted;
         }
         Predicate<Hold> delays =
                 hold ->
@@ -124,12 +132,10 @@ public final class WriteBarrier {
                                         && wrapped.command() instanceof RaftCommand.RangeChange);
         writesInFlight.incrementAndGet(); // before reading holds; a pause uses the opposite order
         if (holds.isEmpty() || holds.stream().noneMatch(delays)) {
-            CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
-            Futures.always(outcome, this::leave);
-            return outcome;
+            return enteredWrite;
         }
         leave();
-        return Futures.after(nextEnd(delays), () -> submit(entry, proposal));
+        return Futures.after(nextEnd(delays), () -> enter(entry));
     }
 
     private void leave() {
@@ -155,15 +161,14 @@ public final class WriteBarrier {
     /**
      * A prepare is rejected, because the snapshot may be waiting for its locks in another region.
      */
-    private CompletableFuture<ApplyResult> submitPrepare(
-            Supplier<CompletableFuture<ApplyResult>> proposal) {
+    private CompletableFuture<Runnable> enterPrepare() {
         preparesInFlight.incrementAndGet(); // before reading holds; a drain uses the opposite order
         if (holds.isEmpty()) {
-            return Futures.started(proposal).whenComplete((result, failure) -> leavePrepare());
+            return enteredPrepare;
         }
         leavePrepare();
         return holds.stream().allMatch(hold -> hold.cut != null)
-                ? Futures.after(nextEnd(hold -> hold.cut != null), () -> submitPrepare(proposal))
+                ? Futures.after(nextEnd(hold -> hold.cut != null), this::enterPrepare)
                 : CompletableFuture.failedFuture(
                         RegionErrors.serverIsBusy(RejectionReason.READ_SNAPSHOT));
     }

@@ -99,7 +99,7 @@ final class ExtensionOperations {
                                 operation.permissions().keys(), ExtensionOperations::accessOf));
         if (operation instanceof ExtensionOperation.Query query
                 && method.kind() == KvMethod.Kind.READ) {
-            return read(scope, MemoryBudget.sizeOf(request), query);
+            return read(scope, MemoryBudget.sizeOf(request), query, extension);
         }
         if (operation instanceof ExtensionOperation.Update update
                 && method == methodOf(update.command())) {
@@ -120,7 +120,10 @@ final class ExtensionOperations {
     }
 
     private static KvOperation<ExtensionResponse> read(
-            KeyScope.Anchored scope, int sizeBytes, ExtensionOperation.Query query) {
+            KeyScope.Anchored scope,
+            int sizeBytes,
+            ExtensionOperation.Query query,
+            StoreExtension extension) {
         Function<RegionPeer, @Nullable ByteString> fromMemory = query.fromMemory();
         return new KvOperation.Read<>(
                 scope,
@@ -129,7 +132,7 @@ final class ExtensionOperations {
                 (region, progress) ->
                         responseOf(query.read().apply(region, progress), scope.firstKey(), region),
                 Footprint.NONE,
-                query.delay(),
+                new KvOperation.ExtensionWaits(query.delay(), extension),
                 /* maxKeys= */ 0);
     }
 
@@ -176,7 +179,7 @@ final class ExtensionOperations {
                                     ? opaque
                                     : new CommandResult.Opaque(opaque.retained(), Bytes.EMPTY));
                 },
-                update.scheduling());
+                update.firstStage());
     }
 
     private static ExtensionResponse responseOf(

@@ -21,8 +21,9 @@ import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.runtime.HeapBudget;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadPool;
-import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.cluster.ClusterClient;
+import io.flaredb.server.contention.KeyReservations;
+import io.flaredb.server.contention.LockWaitQueue;
 import io.flaredb.server.extension.NamespaceGuard;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
@@ -34,6 +35,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
+import io.flaredb.server.write.WritePipeline;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.Objects;
 import java.util.Set;
@@ -52,7 +54,7 @@ import org.slf4j.LoggerFactory;
  *   <li>Validation against the size limits.
  *   <li>Authorization of every key and range.
  *   <li>Routing: the cluster, region, leader, epoch and key range checks.
- *   <li>Execution: ReadIndex and a read, or admission and a Raft proposal.
+ *   <li>Execution: ReadIndex and a read, or the stages of the {@link WritePipeline}.
  *   <li>Completion: error classification and metrics.
  * </ol>
  *
@@ -96,7 +98,9 @@ public final class KvHandler {
             RegionRouter router,
             ReadPool readPool,
             Consistency readConsistency,
-            WriteAdmission writeAdmission,
+            WritePipeline pipeline,
+            LockWaitQueue lockWaits,
+            KeyReservations reservations,
             ServerEnvironment environment,
             ClusterVersion clusterVersion,
             LeaseMonitor leases,
@@ -111,17 +115,13 @@ public final class KvHandler {
         this.clusterVersion = clusterVersion;
         this.authorizer = new KvAuthorizer(environment.accessControl());
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
-        this.reads =
-                new ReadHandler(
-                        router, readPool, readConsistency, transactions.lockWaits(), onCorruption);
-        this.reservingReads =
-                new ReservingReadHandler(router, writeAdmission, reads, transactions.lockWaits());
+        this.reads = new ReadHandler(router, readPool, readConsistency, lockWaits, onCorruption);
+        this.reservingReads = new ReservingReadHandler(router, pipeline, reads, reservations);
         this.writes =
                 new WriteHandler(
                         router,
-                        writeAdmission,
-                        leases.checker(),
-                        transactions.lockWaits(),
+                        pipeline,
+                        reservations,
                         new SessionOwners(),
                         authorizer,
                         environment.clock(),
@@ -237,13 +237,13 @@ public final class KvHandler {
     }
 
     /**
-     * Applies the {@link AccessRule} of an extension's unary RPC to a command of a batch stream.
+     * Applies the {@link AccessRule} of an RPC for administrators to a command of a batch stream.
      *
      * @return null if the sender may use the method
      */
     public @Nullable RequestFailure findDenial(KvMethod<?, ?> method, CallerIdentity sender) {
         try {
-            if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_WRITE) {
+            if (AccessRule.of(method.descriptor()) == AccessRule.ADMIN) {
                 authorizer.requireClusterAdmin(method.name(), sender);
             }
             return null;
@@ -310,7 +310,7 @@ public final class KvHandler {
      * @return fails with a {@link RegionException} after a region error
      */
     public <Q, R> CompletableFuture<R> executeAsNode(KvMethod<Q, R> method, Q request) {
-        return executeAsNode(method, request, WriteAdmission.UNBATCHED);
+        return executeAsNode(method, request, WritePipeline.UNBATCHED);
     }
 
     /** The same with a {@link RequestContext#writeExecutor}. */

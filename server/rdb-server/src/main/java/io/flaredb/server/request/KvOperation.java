@@ -7,10 +7,11 @@ import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
-import io.flaredb.server.region.LargeWriteWaitList.Scheduling;
+import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
+import io.flaredb.server.write.WriteStage;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -51,7 +52,7 @@ sealed interface KvOperation<R> {
                             write.command(),
                             id,
                             write.response(),
-                            write.scheduling());
+                            write.extensionStage());
 
             case Transact<R> transact -> new Transact<>(transact.scope(), id, transact.run());
             default -> throw new IllegalStateException("only a write has a request ID");
@@ -67,7 +68,7 @@ sealed interface KvOperation<R> {
      * @param read performs the read, given the region's replica. It may block, and must report its
      *     progress unless a page bounds its work.
      * @param footprint the CAS keys whose intents the read must wait for
-     * @param delay postpones the read after ReadIndex; null for no delay
+     * @param waits null unless the read belongs to an extension
      * @param maxKeys the most keys that a scan may visit without reporting its progress; 0 for
      *     other reads
      */
@@ -77,7 +78,7 @@ sealed interface KvOperation<R> {
             @Nullable Function<RegionPeer, @Nullable R> fromMemory,
             BiFunction<RegionPeer, ReadProgress, R> read,
             Footprint footprint,
-            @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
+            @Nullable ExtensionWaits waits,
             int maxKeys)
             implements KvOperation<R> {
         /** Covers the scans of a lock's queue. */
@@ -109,7 +110,7 @@ sealed interface KvOperation<R> {
 
         /** Returns this read as a scan of up to this many keys. */
         Read<R> scanning(int limit) {
-            return new Read<>(scope, retainedBytes, fromMemory, read, footprint, delay, limit);
+            return new Read<>(scope, retainedBytes, fromMemory, read, footprint, waits, limit);
         }
 
         boolean isLongScan() {
@@ -123,10 +124,19 @@ sealed interface KvOperation<R> {
     }
 
     /**
+     * How the read of an extension waits.
+     *
+     * @param delay postpones the read after ReadIndex; null for no delay
+     * @param extension says when a blocked read may be repeated
+     */
+    record ExtensionWaits(
+            @Nullable Function<RegionPeer, CompletableFuture<?>> delay, StoreExtension extension) {}
+
+    /**
      * Replicates and applies a command.
      *
      * @param id the ID that makes the write idempotent; empty if the request has none
-     * @param scheduling how the write of an extension waits for large writes
+     * @param extensionStage orders the write among those of its extension
      */
     record Write<R>(
             KeyAccess permission,
@@ -134,10 +144,10 @@ sealed interface KvOperation<R> {
             Command command,
             RequestId id,
             ResponseFactory<R> response,
-            Scheduling scheduling)
+            WriteStage extensionStage)
             implements KvOperation<R> {
         Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
-            this(permission, KeyScope.of(command), command, id, response, Scheduling.IMMEDIATE);
+            this(permission, KeyScope.of(command), command, id, response, WriteStage.NONE);
         }
 
         /** Returns a write that needs only the write permission, because it reveals no value. */

@@ -11,13 +11,12 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.ReadProgress;
-import io.flaredb.server.region.LargeWriteWaitList;
+import io.flaredb.server.contention.LockWaitQueue;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
-import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.DataCorruptionException;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
@@ -170,7 +169,7 @@ final class ReadHandler {
             request.fail(e);
             return;
         }
-        Function<RegionPeer, CompletableFuture<?>> delay = read.delay();
+        var delay = read.waits() == null ? null : read.waits().delay();
         if (delay != null) {
             readIndex = Futures.after(readIndex, () -> delay.apply(checked.region()));
         }
@@ -266,7 +265,7 @@ final class ReadHandler {
                                 ? checked.<@Nullable R>run(fromMemory)
                                 : null;
             } catch (BlockedException _) {
-                retryAfterIntents(checked, request);
+                retryWhenUnblocked(checked, request);
                 return;
             } catch (RuntimeException | Error e) {
                 fail(request, e);
@@ -304,22 +303,25 @@ final class ReadHandler {
             CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         try {
             respond(checked, request, progress);
-        } catch (BlockedException e) {
-            if (LargeWriteWaitList.isCauseOf(e)) {
-                retryAfterLargeWrite(checked, request);
-            } else {
-                retryAfterIntents(checked, request);
-            }
+        } catch (BlockedException _) {
+            retryWhenUnblocked(checked, request);
         }
     }
 
-    private <R> void retryAfterLargeWrite(CheckedRead<R> checked, InFlightRequest<R> request) {
-        var waiter =
-                lockWaits.largeWriteWaiter(
-                        request.user(), checked.read().retainedBytes(), request.timeout());
-        request.continueAfter(
-                checked.region().largeWrites().awaitEnd(waiter),
-                ended -> schedule(checked, request, false));
+    private <R> void retryWhenUnblocked(CheckedRead<R> checked, InFlightRequest<R> request) {
+        KvOperation.ExtensionWaits waits = checked.read().waits();
+        if (waits == null) {
+            retryAfterIntents(checked, request);
+            return;
+        }
+        var unblocked =
+                waits.extension()
+                        .awaitUnblocked(
+                                checked.region(),
+                                request.user(),
+                                checked.read().retainedBytes(),
+                                request.timeout());
+        request.continueAfter(unblocked, _ -> schedule(checked, request, false));
     }
 
     /** Completes the request, unless an intent blocks it or the pool postpones it. */

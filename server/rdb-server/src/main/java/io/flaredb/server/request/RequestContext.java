@@ -3,7 +3,7 @@ package io.flaredb.server.request;
 import com.google.protobuf.MessageLite;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.write.WritePipeline;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +49,7 @@ public interface RequestContext {
      * entry. It must return the same instance each time.
      */
     default Executor writeExecutor() {
-        return WriteAdmission.UNBATCHED;
+        return WritePipeline.UNBATCHED;
     }
 
     /**

@@ -6,14 +6,17 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.contention.KeyReservations;
+import io.flaredb.server.contention.ReservingRead;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionRouter;
-import io.flaredb.server.transaction.LockWaitQueue;
-import io.flaredb.server.transaction.ReservingRead;
+import io.flaredb.server.write.PendingWrite;
+import io.flaredb.server.write.WriteCaller;
+import io.flaredb.server.write.WritePipeline;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -39,19 +42,19 @@ final class ReservingReadHandler {
             new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
 
     private final RegionRouter router;
-    private final WriteAdmission admission;
+    private final WritePipeline writes;
     private final ReadHandler reads;
-    private final LockWaitQueue lockWaits;
+    private final KeyReservations reservations;
 
     ReservingReadHandler(
             RegionRouter router,
-            WriteAdmission admission,
+            WritePipeline writes,
             ReadHandler reads,
-            LockWaitQueue lockWaits) {
+            KeyReservations reservations) {
         this.router = router;
-        this.admission = admission;
+        this.writes = writes;
         this.reads = reads;
-        this.lockWaits = lockWaits;
+        this.reservations = reservations;
     }
 
     private record Call<R>(
@@ -76,18 +79,18 @@ final class ReservingReadHandler {
         }
         String user = request.user();
         if (target.getPriority().getDurationMs() == 0) {
-            lockWaits.release(
+            reservations.release(
                     tenure.transactions(), target.getPriority().getTimestamp(), user, List.of());
             reads.read(target, read, request);
             return;
         }
         ReservingRead reserving =
-                lockWaits.beginRead(
+                reservations.beginRead(
+                        tenure,
                         target.getPriority(),
                         user,
                         mayWrite,
-                        request.context()::isCancelled,
-                        tenure::checkIsCurrent);
+                        request.context()::isCancelled);
         var call = new Call<>(tenure, target, read, reserving, request);
         if (read.scope() instanceof KeyScope.ScanRange range) {
             scan(call, range, null, 1);
@@ -142,7 +145,7 @@ final class ReservingReadHandler {
     private void reserve(Call<?> call, Footprint keys, int extraBytes, Runnable next) {
         int sizeBytes = call.read().retainedBytes() + extraBytes;
         var reserved =
-                lockWaits
+                reservations
                         .reserve(call.tenure().transactions(), call.reserving(), keys, sizeBytes)
                         .thenCompose(mayChange -> awaitEarlierWrites(call.tenure(), mayChange));
         call.request().continueAfter(reserved, ordered -> next.run());
@@ -156,8 +159,7 @@ final class ReservingReadHandler {
     private CompletableFuture<Boolean> awaitEarlierWrites(LeaderTenure tenure, boolean mayChange) {
         return !mayChange || tenure.peer().proposer().isIdle()
                 ? CompletableFuture.completedFuture(true)
-                : admission
-                        .propose(tenure, NO_OP, "", WriteAdmission.UNBATCHED, null, _ -> true)
-                        .exceptionally(_ -> true);
+                : Futures.settled(
+                        writes.submit(new PendingWrite(tenure, NO_OP, WriteCaller.STORE)));
     }
 }

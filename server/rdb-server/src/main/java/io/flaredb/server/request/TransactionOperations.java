@@ -22,6 +22,8 @@ import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.contention.CommitPriority;
+import io.flaredb.server.contention.WaitPolicy;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
@@ -31,7 +33,6 @@ import io.flaredb.server.request.KeyScope.Anchored.Access;
 import io.flaredb.server.request.KvOperation.Transact;
 import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.server.transaction.TransactionCoordinator;
-import io.flaredb.server.transaction.WaitPolicy;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.CasStep;
 import java.util.ArrayList;
@@ -71,7 +72,9 @@ final class TransactionOperations {
     private KvOperation<CasBatchResponse> batch(CasBatchRequest request) {
         var batch =
                 new Command.CasBatch(KvRequestValidator.casOperations(request.getOperationsList()));
-        var plan = new CommitPlan(batch.steps(), List.of(), 0, /* isBatch= */ true, 0);
+        var plan =
+                new CommitPlan(
+                        batch.steps(), List.of(), 0, /* isBatch= */ true, CommitPriority.NONE);
         int sizeBytes = request.getSerializedSize();
         return new Transact<>(
                 new Anchored(
@@ -120,12 +123,12 @@ final class TransactionOperations {
     private KvOperation<TxnPrepareResponse> prepare(TxnPrepareRequest request) {
         Command.Prepare part = decode(request.getCommand());
         var policy =
-                WaitPolicy.ofCommit(
-                        request.getParallel()
-                                ? WaitPolicy.HeldLocks.ANY_KEYS
-                                : WaitPolicy.HeldLocks.LOWER_KEYS,
-                        request.getPriority(),
-                        request.getUser());
+                CommitPriority.fromField(request.getPriority())
+                        .policy(
+                                request.getParallel()
+                                        ? WaitPolicy.HeldLocks.ANY_KEYS
+                                        : WaitPolicy.HeldLocks.LOWER_KEYS,
+                                request.getUser());
         return new Transact<>(
                 regionOf(request.getKey()),
                 request.getRequestId(),

@@ -17,6 +17,8 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.contention.ReservedException;
+import io.flaredb.server.contention.WaitPolicy;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.FailPoint;
@@ -272,8 +274,7 @@ final class CommitAttempt {
                 preparer.prepare(
                         tenure,
                         part,
-                        writer.with(WaitPolicy.ofCommit(held, plan.priority(), writer.user()))
-                                ::write));
+                        writer.with(plan.priority().policy(held, writer.user()))::write));
     }
 
     /** Runs the second phase. {@link TransactionRecovery} completes it after a failure. */

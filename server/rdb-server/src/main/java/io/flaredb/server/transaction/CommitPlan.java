@@ -3,6 +3,7 @@ package io.flaredb.server.transaction;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.server.contention.CommitPriority;
 import io.flaredb.storage.cas.CasStep;
 import java.util.Comparator;
 import java.util.List;
@@ -16,16 +17,16 @@ import java.util.stream.Stream;
  * @param ranges the scanned ranges; none is empty
  * @param scanDigest the digest that the ranges must have
  * @param isBatch whether the result has versions instead of a timestamp
- * @param priority the timestamp under which the transaction has reserved its reads, or 0
+ * @param priority has the timestamp under which the transaction has reserved its reads
  */
 public record CommitPlan(
         List<CasStep> steps,
         List<KeyRange> ranges,
         long scanDigest,
         boolean isBatch,
-        long priority) {
-    CommitPlan withPriority(long timestamp) {
-        return new CommitPlan(steps, ranges, scanDigest, isBatch, timestamp);
+        CommitPriority priority) {
+    CommitPlan withPriority(CommitPriority other) {
+        return new CommitPlan(steps, ranges, scanDigest, isBatch, other);
     }
 
     /** Returns the lowest key or range start. Its region decides the transaction. */

@@ -21,6 +21,7 @@ import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.cluster.ClusterClient;
+import io.flaredb.server.contention.CommitPriority;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.Collections;
@@ -90,13 +91,17 @@ final class ParticipantClient {
      * transaction again.
      */
     CompletableFuture<Vote> prepare(
-            KeyRange region, Command.Prepare part, long priority, String user, boolean parallel) {
+            KeyRange region,
+            Command.Prepare part,
+            CommitPriority priority,
+            String user,
+            boolean parallel) {
         Bytes command = Bytes.wrap(RaftCommandCodec.encode(new RaftCommand.Write(part)));
         var request =
                 TxnPrepareRequest.newBuilder()
                         .setKey(toProto(region.startInclusive()))
                         .setCommand(toProto(command))
-                        .setPriority(priority)
+                        .setPriority(priority.toField())
                         .setUser(user)
                         .setParallel(parallel);
         Duration timeout =

@@ -3,6 +3,7 @@ package io.flaredb.server.transaction;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.server.contention.WaitPolicy;
 import io.flaredb.server.region.LeaderTenure;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;

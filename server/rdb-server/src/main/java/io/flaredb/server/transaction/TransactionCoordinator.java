@@ -15,6 +15,8 @@ import io.flaredb.runtime.RejectionReason;
 import io.flaredb.runtime.TickExecutor;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.cluster.ClusterClient;
+import io.flaredb.server.contention.CommitPriority;
+import io.flaredb.server.contention.ReservedException;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -32,9 +34,6 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -54,7 +53,6 @@ public final class TransactionCoordinator implements AutoCloseable {
     private record RegionRequest(RegionId region, ClientRequestId id) {}
 
     private final ControlLoop loop;
-    private final ScheduledExecutorService thread;
 
     // Separate, because a large transaction needs most of its budget, and would otherwise both wait
     // for the small ones and displace them.
@@ -72,7 +70,6 @@ public final class TransactionCoordinator implements AutoCloseable {
     private final Preparer preparer;
     private final ParticipantClient cluster;
     private final TransactionRecovery recovery;
-    private final LockWaitQueue lockWaits;
     private final MetricGroup metrics;
     private final Counter committed;
     private final Counter conflicts;
@@ -90,20 +87,12 @@ public final class TransactionCoordinator implements AutoCloseable {
             Consumer<Throwable> onCorruption) {
         TaskScheduler scheduler = loop.scheduler();
         this.loop = loop;
-        this.thread = scheduler.newSerialExecutor("lock-waits");
         this.regions = regions;
         this.idPrefix = scheduler.random().nextLong();
         this.metrics = metrics;
         this.preparer = new Preparer(engine, readPool::submit, scheduler::nanoTime, onCorruption);
         this.cluster = new ParticipantClient(client);
         this.recovery = new TransactionRecovery(loop, cluster, attempts::contains, metrics);
-        this.lockWaits =
-                new LockWaitQueue(
-                        thread,
-                        scheduler::nanoTime,
-                        HeapBudget.LOCK_WAITS.bytes(),
-                        LockWaitQueue.MAX_WAIT,
-                        metrics);
         this.committed = attemptCounter(metrics, "committed");
         this.conflicts = attemptCounter(metrics, "conflict");
         this.fallbacks = attemptCounter(metrics, "fallback");
@@ -132,10 +121,6 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     private List<LeaderTenure> tenures() {
         return regions.get().stream().map(RegionPeer::tenure).filter(Objects::nonNull).toList();
-    }
-
-    public LockWaitQueue lockWaits() {
-        return lockWaits;
     }
 
     /**
@@ -181,7 +166,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                         run(
                                 plan,
                                 anchor,
-                                plan.priority() == 0,
+                                plan.priority().equals(CommitPriority.NONE),
                                 loop.scheduler().nanoTime(),
                                 outcome))
                 .whenComplete((_, failure) -> {
@@ -241,26 +226,23 @@ public final class TransactionCoordinator implements AutoCloseable {
      * A commit without priority gets one, so that it waits only for the transactions that have one
      * now.
      */
-    private CompletableFuture<Long> priorityAfterBackoff(CommitPlan plan, long startNanos) {
-        long waitedNanos = loop.scheduler().nanoTime() - startNanos;
-        if (waitedNanos >= ReadReservations.MAX_EXCLUSIVE.toNanos()) {
-            return CompletableFuture.completedFuture(WaitPolicy.FIRST);
+    private CompletableFuture<CommitPriority> priorityAfterBackoff(
+            CommitPlan plan, long startNanos) {
+        Duration waited = Duration.ofNanos(loop.scheduler().nanoTime() - startNanos);
+        if (CommitPriority.NONE.afterWaiting(waited).equals(CommitPriority.FIRST)) {
+            return CompletableFuture.completedFuture(CommitPriority.FIRST);
         }
-        boolean ignoresShared = waitedNanos >= ReadReservations.MAX_SHARED.toNanos();
-        CompletableFuture<Long> priority =
-                plan.priority() == 0
-                        ? cluster.timestamp().exceptionally(_ -> WaitPolicy.FIRST)
+        CompletableFuture<CommitPriority> priority =
+                plan.priority().equals(CommitPriority.NONE)
+                        ? cluster.timestamp()
+                                .handle((now, failure) ->
+                                        failure == null
+                                                ? new CommitPriority(now, false)
+                                                : CommitPriority.FIRST)
                         : CompletableFuture.completedFuture(plan.priority());
-        Executor later =
-                task ->
-                        thread.schedule(
-                                task,
-                                RESERVED_BACKOFF.toNanos() + waitedNanos / 4,
-                                TimeUnit.NANOSECONDS);
-        return priority.thenApplyAsync(value -> ignoresShared ? -Math.abs(value) : value, later)
-                .exceptionally(closed -> {
-                    throw RegionErrors.serverIsBusy(RejectionReason.SHUTTING_DOWN);
-                });
+        return priority.thenApplyAsync(
+                each -> each.afterWaiting(waited),
+                loop.scheduler().delayedExecutor(RESERVED_BACKOFF.plus(waited.dividedBy(4))));
     }
 
     private Counter counterOf(@Nullable CommandResult result) {
@@ -298,10 +280,9 @@ public final class TransactionCoordinator implements AutoCloseable {
         return attempts.contains(id);
     }
 
-    /** Lets the waiting requests time out. Idempotent. */
+    /** Removes the metrics. Idempotent. */
     @Override
     public void close() {
-        thread.shutdown();
         metrics.close();
     }
 }

@@ -8,6 +8,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.ServerIsBusy;
 import io.flaredb.proto.kv.TxnPrepareResponse;
+import io.flaredb.server.contention.ReservedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.util.List;

@@ -1,6 +1,6 @@
 /**
- * Coordinates the two-phase commit of transactions, queues the requests that meet their locks, and
- * finishes the transactions of failed coordinators.
+ * Coordinates the two-phase commit of transactions, and finishes the transactions of failed
+ * coordinators.
  */
 @NullMarked
 package io.flaredb.server.transaction;

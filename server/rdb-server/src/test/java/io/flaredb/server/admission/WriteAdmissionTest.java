@@ -7,8 +7,6 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -16,11 +14,8 @@ import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,13 +25,8 @@ class WriteAdmissionTest {
     private static final Bytes KEY = Bytes.utf8("k");
 
     @Test
-    void finishesATransactionWhilePausedWritesFillTheBudget(@TempDir Path dataDir) {
-        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
-                WriteThrottle throttle =
-                        new WriteThrottle(
-                                TaskScheduler.SYSTEM,
-                                () -> 0,
-                                ServerEnvironment.DEFAULT.newMetricGroup())) {
+    void admitsTheEndOfATransactionWhileOtherWritesFillTheBudget(@TempDir Path dataDir) {
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {})) {
             node.join(
                     FakePdClient.ofKeysFrom(ByteString.EMPTY),
                     FakeClusterClient.of(node),
@@ -44,32 +34,15 @@ class WriteAdmissionTest {
             node.start();
             assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
             RegionPeer region = node.regionOf(KEY);
-            WriteAdmission admission = new WriteAdmission(node.engine(), throttle, 40 << 10);
-            Function<Command, CompletableFuture<?>> write =
-                    command ->
-                            admission.propose(
-                                    region.requireTenure(),
-                                    new RaftCommand.Write(command),
-                                    "",
-                                    WriteAdmission.UNBATCHED,
-                                    null,
-                                    result -> result);
-            Command put = new Command.CasPut(KEY, KEY, ExpiryChange.KEEP);
-            var hold = region.proposer().barrier().newHold();
-            hold.pauseWrites();
-            List<CompletableFuture<?>> paused = new ArrayList<>();
-            assertThatThrownBy(
-                            () -> {
-                                for (int i = 0; i < 20; i++) {
-                                    paused.add(write.apply(put));
-                                }
-                            })
+            WriteAdmission admission = new WriteAdmission(node.engine(), 40 << 10);
+            var put = new RaftCommand.Write(new Command.CasPut(KEY, KEY, ExpiryChange.KEEP));
+            assertThatThrownBy(() ->
+                            IntStream.range(0, 20)
+                                    .forEach(_ -> admission.admit(region, put, 10, "")))
                     .hasMessageContaining("[write_memory]");
 
-            write.apply(new Command.Finish(UUID.randomUUID(), true)).join();
-
-            assertThat(paused).noneMatch(CompletableFuture::isDone);
-            hold.end();
+            var finish = new RaftCommand.Write(new Command.Finish(UUID.randomUUID(), true));
+            assertThat(admission.admit(region, finish, 10, "")).isNotNull();
         }
     }
 }

@@ -6,7 +6,6 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.TestStores;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
@@ -26,12 +25,9 @@ class WriteThrottleTest {
     }
 
     private static boolean isDelayed(WriteThrottle throttle) {
-        return !throttle.submit(
-                        Region.getDefaultInstance(),
-                        4_096,
-                        null,
-                        () -> CompletableFuture.completedFuture(Thread.currentThread()))
-                .join()
-                .equals(Thread.currentThread());
+        var permit = throttle.acquire(Region.getDefaultInstance(), 4_096, null);
+        boolean isDelayed = !permit.isDone();
+        permit.join().complete(true);
+        return isDelayed;
     }
 }

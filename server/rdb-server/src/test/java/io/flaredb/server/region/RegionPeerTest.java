@@ -6,9 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.kv.RegionError.KindCase;
@@ -27,9 +25,6 @@ import io.flaredb.storage.meta.RegionBounds;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -178,35 +173,12 @@ class RegionPeerTest {
     @Test
     @Timeout(20)
     void doesNotCountFailedProposalsAsInFlight() {
-        AtomicInteger completed = new AtomicInteger();
-
-        assertProposalFails(Runnable::run, completed); // no leader
-        assertProposalFails(
-                task -> {
-                    throw new IllegalStateException("no thread");
-                },
-                completed);
+        assertThat(peer.propose(new RaftCommand.Tick())).isCompletedExceptionally(); // no leader
         assertThat(peer.proposer().pause()).isDone();
-        assertProposalFails(Runnable::run, completed); // rejected while paused
+        assertThat(peer.propose(new RaftCommand.Tick())).isCompletedExceptionally();
         peer.proposer().resume();
 
-        assertThat(completed).hasValue(3);
-    }
-
-    private void assertProposalFails(Executor executor, AtomicInteger completed) {
-        RaftCommand.ClientCommand write =
-                new RaftCommand.Write(new Command.RawDelete(Bytes.utf8("k")));
-        assertThat(
-                        peer.proposer()
-                                .propose(
-                                        write,
-                                        RaftCommandCodec.sizeOf(write),
-                                        new LeaderTenure(peer, peer.state(), peer.view().bounds()),
-                                        executor,
-                                        Supplier::get,
-                                        completed::incrementAndGet,
-                                        applied -> applied))
-                .isCompletedExceptionally();
+        assertThat(peer.proposer().isIdle()).isTrue();
     }
 
     private static void assertRejected(Runnable check, KindCase expected) {

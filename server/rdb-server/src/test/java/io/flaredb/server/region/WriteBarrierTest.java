@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import java.util.ArrayList;
@@ -19,13 +18,7 @@ class WriteBarrierTest {
     private final List<String> log = new ArrayList<>();
 
     private void submit(String name, Command command) {
-        var _ =
-                barrier.submit(
-                        new RaftCommand.Write(command),
-                        () -> {
-                            log.add(name);
-                            return new CompletableFuture<>();
-                        });
+        barrier.enter(new RaftCommand.Write(command)).thenRun(() -> log.add(name));
     }
 
     private WriteBarrier.Hold pause() {
@@ -51,14 +44,13 @@ class WriteBarrierTest {
 
     @Test
     void readsWaitOnlyForTheWritesThatWereInFlightAtThePause() {
-        CompletableFuture<ApplyResult> slow = new CompletableFuture<>();
-        var _ = barrier.submit(new RaftCommand.Write(PUT), () -> slow);
+        Runnable endSlowWrite = barrier.enter(new RaftCommand.Write(PUT)).join();
         var _ = pause();
         submit("queued", PUT);
         CompletableFuture<?> read = barrier.readGate();
         assertThat(read).isNotDone();
 
-        slow.complete(new ApplyResult.Done());
+        endSlowWrite.run();
 
         assertThat(read).isCompleted();
         assertThat(barrier.readGate()).isNull();

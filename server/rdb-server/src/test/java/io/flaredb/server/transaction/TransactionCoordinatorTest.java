@@ -16,6 +16,8 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.contention.CommitPriority;
+import io.flaredb.server.contention.WaitPolicy;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.cas.CasStep;
@@ -33,7 +35,11 @@ class TransactionCoordinatorTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final CommitPlan PLAN =
             new CommitPlan(
-                    List.of(new CasStep.Put(KEY, KEY, ExpiryChange.KEEP)), List.of(), 0, true, 0);
+                    List.of(new CasStep.Put(KEY, KEY, ExpiryChange.KEEP)),
+                    List.of(),
+                    0,
+                    true,
+                    CommitPriority.NONE);
 
     /** Records the commands, and lets the test decide their result. */
     private record DelayedWriter(

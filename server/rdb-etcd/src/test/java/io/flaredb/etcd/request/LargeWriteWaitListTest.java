@@ -1,4 +1,4 @@
-package io.flaredb.server.region;
+package io.flaredb.etcd.request;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -108,11 +108,10 @@ class LargeWriteWaitListTest {
     }
 
     private CompletableFuture<Boolean> runExpensive(String user, CompletableFuture<Boolean> write) {
-        return list.runExpensive(
-                request(user),
-                () -> {
+        return list.awaitTurn(request(user))
+                .thenCompose(_ -> {
                     started.add(user);
-                    return write;
+                    return write.whenComplete((_, _) -> list.endTurn());
                 });
     }
 

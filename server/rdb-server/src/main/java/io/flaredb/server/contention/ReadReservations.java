@@ -1,4 +1,4 @@
-package io.flaredb.server.transaction;
+package io.flaredb.server.contention;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -103,9 +103,25 @@ final class ReadReservations {
     }
 
     private final NavigableMap<Rank, Reservation> byRank = new TreeMap<>();
+    private long changeCount;
 
     synchronized boolean isEmpty() {
         return byRank.isEmpty();
+    }
+
+    /** Returns a number that rises whenever a reservation begins, grows or ends. */
+    synchronized long changeCount() {
+        return changeCount;
+    }
+
+    /** Adds the times at which reservations expire, or have delayed reads for too long. */
+    synchronized void addDeadlines(NextDeadline next) {
+        for (Reservation each : byRank.values()) {
+            next.consider(each.expiresAtNanos);
+            if (each.excludesSinceNanos != null) {
+                next.consider(each.excludesSinceNanos + MAX_EXCLUSIVE.toNanos());
+            }
+        }
     }
 
     /** Adds a read to its owner's reservation, and restarts the duration. */
@@ -131,6 +147,7 @@ final class ReadReservations {
         if (read.isExclusive()) {
             reservation.maxDuration = MAX_EXCLUSIVE;
         }
+        changeCount++;
         reservation.preparedAs = null;
         reservation.expiresAtNanos =
                 nowNanos
@@ -223,6 +240,7 @@ final class ReadReservations {
             if (hasEnded.test(each)) {
                 each.memory.close();
                 all.remove();
+                changeCount++;
             }
         }
     }

@@ -1,4 +1,4 @@
-package io.flaredb.server.transaction;
+package io.flaredb.server.contention;
 
 import java.util.Comparator;
 

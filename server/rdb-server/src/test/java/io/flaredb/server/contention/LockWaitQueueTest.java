@@ -1,4 +1,4 @@
-package io.flaredb.server.transaction;
+package io.flaredb.server.contention;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -26,10 +26,8 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -43,12 +41,15 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(60)
 class LockWaitQueueTest {
     private static final Bytes KEY = Bytes.utf8("k");
+    private static final Duration MAX_WAIT = Duration.ofMillis(500);
     private static final Duration FOREVER = Duration.ofHours(1);
 
-    private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
+    private final ManualThread thread = new ManualThread();
     private final List<String> started = new CopyOnWriteArrayList<>();
     private final Command.Prepare holder = reader();
-    private final AtomicLong nowNanos = new AtomicLong();
+    private final WaitQueues queues = new WaitQueues(thread, thread::nanoTime);
+    private final MetricGroup metrics = new MetricGroup(new SimpleMeterRegistry());
+    private final KeyReservations reservations = new KeyReservations(queues, 1 << 19, metrics);
     private TransactionTable table;
 
     @BeforeEach
@@ -75,12 +76,27 @@ class LockWaitQueueTest {
     }
 
     private LockWaitQueue queue(long maxBytes, Duration maxWait) {
-        return new LockWaitQueue(
-                thread,
-                System::nanoTime,
-                maxBytes,
-                maxWait,
-                new MetricGroup(new SimpleMeterRegistry()));
+        return new LockWaitQueue(queues, new FinishBatcher(queues), maxBytes, maxWait, metrics);
+    }
+
+    /** Like the write pipeline, it parks a write if it must wait or has been blocked. */
+    private <R> CompletableFuture<R> write(
+            LockWaitQueue queue,
+            Command command,
+            WaitPolicy policy,
+            String user,
+            @Nullable Duration timeout,
+            Supplier<CompletableFuture<R>> attempt) {
+        Supplier<CompletableFuture<R>> parked =
+                () ->
+                        queue.run(
+                                self ->
+                                        queue.newWaiter(
+                                                table, command, policy, user, timeout, self),
+                                attempt);
+        return queue.mustWait(table, command, policy)
+                ? parked.get()
+                : attempt.get().exceptionallyCompose(_ -> parked.get());
     }
 
     private CompletableFuture<Boolean> put(LockWaitQueue queue) {
@@ -88,8 +104,8 @@ class LockWaitQueueTest {
     }
 
     private CompletableFuture<Boolean> put(LockWaitQueue queue, String user) {
-        return queue.write(
-                table,
+        return write(
+                queue,
                 new Command.CasPut(KEY, Bytes.wrap(new byte[2_000]), ExpiryChange.KEEP),
                 WaitPolicy.DEFAULT,
                 user,
@@ -108,8 +124,8 @@ class LockWaitQueueTest {
         put(queue);
         thread.submit(() -> {}).get();
         var reader =
-                queue.write(
-                        table,
+                write(
+                        queue,
                         reader(),
                         WaitPolicy.DEFAULT,
                         "",
@@ -133,126 +149,108 @@ class LockWaitQueueTest {
 
     /** Only the user "reader" lacks the write permission. */
     private CompletableFuture<?> reserve(
-            LockWaitQueue queue, String user, TransactionPriority.Builder priority, Bytes key) {
+            String user, TransactionPriority.Builder priority, Bytes key) {
         var read =
-                queue.beginRead(
+                reservations.beginRead(
                         priority.build(), user, !user.equals("reader"), () -> false, () -> {});
-        return afterPass(queue.reserve(table, read, Footprint.reading(List.of(key)), 1));
+        return afterPass(reservations.reserve(table, read, Footprint.reading(List.of(key)), 1));
     }
 
-    /** The first task of a request schedules a second, which runs the pass. */
     private <T> T afterPass(T request) {
-        for (int i = 0; i < 2; i++) {
-            CompletableFuture.runAsync(() -> {}, thread).join();
-        }
+        thread.settle();
         return request;
-    }
-
-    private LockWaitQueue queueWithManualTime() {
-        return queueWithManualTime(FOREVER);
-    }
-
-    private LockWaitQueue queueWithManualTime(Duration maxWait) {
-        return new LockWaitQueue(
-                thread,
-                nowNanos::get,
-                1 << 20,
-                maxWait,
-                new MetricGroup(new SimpleMeterRegistry()));
     }
 
     private CompletableFuture<Boolean> writeOfUpdate(
             LockWaitQueue queue, String user, long id, @Nullable Duration timeout) {
+        Command put = new Command.CasPut(KEY, KEY, ExpiryChange.KEEP);
+        WaitPolicy policy = reservations.policyOf(table, put, id, user);
         return afterPass(
-                queue.writeReserved(
-                        table,
-                        new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
-                        id,
-                        user,
-                        timeout,
-                        () -> CompletableFuture.completedFuture(started.add(user))));
+                write(
+                                queue,
+                                put,
+                                policy,
+                                user,
+                                timeout,
+                                () -> CompletableFuture.completedFuture(started.add(user)))
+                        .whenComplete((_, _) -> reservations.release(table, id, user, List.of())));
     }
 
     @Test
     void reservationWithoutWritePermissionIsShared() {
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "reader", transaction(1), KEY).join();
+        reserve("reader", transaction(1), KEY).join();
 
-        assertThat(reserve(queue, "ann", transaction(2), KEY)).isCompleted();
+        assertThat(reserve("ann", transaction(2), KEY)).isCompleted();
     }
 
     @Test
     void readWhoseClientHasGoneReservesNothing() {
-        LockWaitQueue queue = queueWithManualTime();
-        var gone = queue.beginRead(update(1).build(), "ann", true, () -> true, () -> {});
-        assertThat(queue.reserve(table, gone, Footprint.reading(List.of(KEY)), 1))
+        var gone = reservations.beginRead(update(1).build(), "ann", true, () -> true, () -> {});
+        assertThat(reservations.reserve(table, gone, Footprint.reading(List.of(KEY)), 1))
                 .failsWithin(FOREVER);
 
-        assertThat(reserve(queue, "ann", update(2), KEY)).isCompleted();
+        assertThat(reserve("ann", update(2), KEY)).isCompleted();
     }
 
     @Test
     void readerCannotSendUpdatesBehindAllTransactions() {
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "reader", transaction(Long.MAX_VALUE), KEY).join();
-        reserve(queue, "ann", update(1), KEY).join();
+        reserve("reader", transaction(Long.MAX_VALUE), KEY).join();
+        reserve("ann", update(1), KEY).join();
 
-        assertThat(reserve(queue, "bob", transaction(5), KEY)).isNotDone();
+        assertThat(reserve("bob", transaction(5), KEY)).isNotDone();
     }
 
     @Test
     void updateAndReaderCannotStarveEachOther() {
         release();
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "ann", update(1), KEY).join();
-        assertThat(reserve(queue, "reader", transaction(5), KEY)).isCompleted();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", update(1), KEY).join();
+        assertThat(reserve("reader", transaction(5), KEY)).isCompleted();
         var write = writeOfUpdate(queue, "ann", 1, null);
         assertThat(write).isNotDone();
 
-        nowNanos.set(ReadReservations.MAX_SHARED.toNanos());
+        thread.advanceTo(ReadReservations.MAX_SHARED.toNanos());
         assertThat(write).succeedsWithin(FOREVER);
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void transactionThatKeepsReadingDelaysAReadForALimitedTime(boolean isUpdate) {
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "ann", transaction(1), KEY).join();
-        var read = reserve(queue, "bob", transaction(2).setByArrival(isUpdate), KEY);
+        reserve("ann", transaction(1), KEY).join();
+        var read = reserve("bob", transaction(2).setByArrival(isUpdate), KEY);
 
-        nowNanos.set(ReadReservations.MAX_EXCLUSIVE.toNanos() - 1);
-        reserve(queue, "ann", transaction(1), Bytes.utf8("other")).join();
+        thread.advanceTo(ReadReservations.MAX_EXCLUSIVE.toNanos() - 1);
+        reserve("ann", transaction(1), Bytes.utf8("other")).join();
         assertThat(read).isNotDone();
 
-        nowNanos.incrementAndGet();
-        reserve(queue, "ann", transaction(1), KEY).join();
+        thread.advance(1);
+        reserve("ann", transaction(1), KEY).join();
         assertThat(read).isCompleted();
     }
 
     @Test
     void readThatHasWaitedLongLeavesTheNextHolderItsFullTime() {
-        LockWaitQueue queue = queueWithManualTime();
         long turnNanos = ReadReservations.MAX_EXCLUSIVE.toNanos();
-        reserve(queue, "ann", transaction(1), KEY).join();
-        var second = reserve(queue, "bob", transaction(2), KEY);
-        var third = reserve(queue, "eve", transaction(3), KEY);
-        nowNanos.set(turnNanos);
+        reserve("ann", transaction(1), KEY).join();
+        var second = reserve("bob", transaction(2), KEY);
+        var third = reserve("eve", transaction(3), KEY);
+        thread.advanceTo(turnNanos);
         second.join();
 
-        nowNanos.set(2 * turnNanos - 1);
-        reserve(queue, "bob", transaction(2), Bytes.utf8("other")).join();
+        thread.advanceTo(2 * turnNanos - 1);
+        reserve("bob", transaction(2), Bytes.utf8("other")).join();
         assertThat(third).isNotDone();
     }
 
     @Test
     void userWhoGuessesATimestampCannotEndOrUseItsReservation() {
         release();
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "ann", transaction(5), KEY).join();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", transaction(5), KEY).join();
 
-        queue.release(table, 5, "reader", List.of());
-        reserve(queue, "reader", transaction(5).setDurationMs(1), Bytes.utf8("other")).join();
-        nowNanos.set(Duration.ofSeconds(1).toNanos());
+        reservations.release(table, 5, "reader", List.of());
+        reserve("reader", transaction(5).setDurationMs(1), Bytes.utf8("other")).join();
+        thread.advanceTo(Duration.ofSeconds(1).toNanos());
 
         assertThat(writeOfUpdate(queue, "bob", 5, null)).isNotDone();
         assertThat(writeOfUpdate(queue, "ann", 5, null)).succeedsWithin(FOREVER);
@@ -261,12 +259,12 @@ class LockWaitQueueTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void userCannotExhaustTheReservationsOfOthers(boolean exclusive) {
-        LockWaitQueue queue = queueWithManualTime();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
         for (int id = 1; id <= 1_000; id++) {
-            var _ = reserve(queue, "bob", update(id).setExclusive(exclusive), Bytes.utf8("other"));
+            var _ = reserve("bob", update(id).setExclusive(exclusive), Bytes.utf8("other"));
         }
 
-        reserve(queue, "ann", update(1_001), KEY).join();
+        reserve("ann", update(1_001), KEY).join();
 
         assertThat(queue.isReserved(table, KEY)).isTrue();
     }
@@ -274,12 +272,12 @@ class LockWaitQueueTest {
     @Test
     void writeBehindAReservationIsRejectedBeforeItsCallerTimesOut() {
         release();
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "ann", update(1), KEY).join();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", update(1), KEY).join();
         var write = writeOfUpdate(queue, "bob", 2, Duration.ofSeconds(1));
         assertThat(write).isNotDone();
 
-        nowNanos.set(Duration.ofMillis(900).toNanos());
+        thread.advanceTo(Duration.ofMillis(900).toNanos());
         assertThatThrownBy(write::join).hasMessageContaining("[key_reserved]");
         writeOfUpdate(queue, "ann", 1, null).join();
         assertThat(afterPass(started)).containsExactly("ann");
@@ -290,20 +288,18 @@ class LockWaitQueueTest {
         release();
         AtomicInteger attempts = new AtomicInteger();
         CompletableFuture<Integer> write =
-                queue(1 << 20, FOREVER)
-                        .write(
-                                table,
-                                new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
-                                WaitPolicy.DEFAULT,
-                                "",
-                                null,
-                                () ->
-                                        attempts.incrementAndGet() < 3
-                                                ? CompletableFuture.failedFuture(
-                                                        new BlockedException(
-                                                                RejectionReason.LOG_ENTRY_FULL))
-                                                : CompletableFuture.completedFuture(
-                                                        attempts.get()));
+                write(
+                        queue(1 << 20, FOREVER),
+                        new Command.CasPut(KEY, KEY, ExpiryChange.KEEP),
+                        WaitPolicy.DEFAULT,
+                        "",
+                        null,
+                        () ->
+                                attempts.incrementAndGet() < 3
+                                        ? CompletableFuture.failedFuture(
+                                                new BlockedException(
+                                                        RejectionReason.LOG_ENTRY_FULL))
+                                        : CompletableFuture.completedFuture(attempts.get()));
         assertThat(write.join()).isEqualTo(3);
     }
 
@@ -319,8 +315,8 @@ class LockWaitQueueTest {
             @Nullable Duration timeout,
             Queue<CompletableFuture<Boolean>> attempts) {
         return afterPass(
-                queue.write(
-                        table,
+                write(
+                        queue,
                         new Command.CasExpire(Bytes.utf8(key), ExpiryChange.CLEAR),
                         WaitPolicy.DEFAULT,
                         "",
@@ -341,7 +337,7 @@ class LockWaitQueueTest {
 
     @Test
     void newExpiryChangeDoesNotOvertakeADeferredOne() {
-        LockWaitQueue queue = queueWithManualTime();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
         Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
         changeExpiry(queue, "old", attempts);
         defer(attempts.remove());
@@ -357,24 +353,24 @@ class LockWaitQueueTest {
     @Test
     void deferredExpiryChangeKeepsItsPlaceUnlessItsKeyIsLocked() {
         release();
-        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        LockWaitQueue queue = queue(1 << 20, MAX_WAIT);
         Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
         var change = changeExpiry(queue, KEY.utf8(), attempts);
         defer(attempts.remove());
 
-        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        thread.advance(2 * MAX_WAIT.toNanos());
         defer(attempts.remove());
         assertThat(change).isNotDone();
 
         table.add(new PreparedPart(holder, List.of(0L), Footprint.of(holder)));
         defer(attempts.remove());
-        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        thread.advance(2 * MAX_WAIT.toNanos());
         assertThatThrownBy(change::join).hasMessageEndingWith("[key_locked]");
     }
 
     @Test
     void expiryChangeWaitsBehindDeferredOnesUntilItsCallersTimeout() {
-        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        LockWaitQueue queue = queue(1 << 20, MAX_WAIT);
         Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
         changeExpiry(queue, "old", attempts);
         defer(attempts.remove());
@@ -382,7 +378,7 @@ class LockWaitQueueTest {
         var patient = changeExpiry(queue, "patient", attempts);
         var hurried = changeExpiry(queue, "hurried", Duration.ofSeconds(5), attempts);
 
-        nowNanos.addAndGet(Duration.ofSeconds(5).toNanos());
+        thread.advance(Duration.ofSeconds(5).toNanos());
 
         assertThatThrownBy(hurried::join).hasMessageEndingWith("[log_entry_full]");
         afterPass(attempts.remove().complete(true));
@@ -411,13 +407,13 @@ class LockWaitQueueTest {
 
     @Test
     void expiryChangeThatARestoreBlocksIsRejectedAfterTheMaximumWait() {
-        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        LockWaitQueue queue = queue(1 << 20, MAX_WAIT);
         Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
         var change = changeExpiry(queue, "a", attempts);
         var restoring = new BlockedException(RejectionReason.RESTORE);
         afterPass(attempts.remove().completeExceptionally(restoring));
 
-        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        thread.advance(2 * MAX_WAIT.toNanos());
         afterPass(attempts.remove().completeExceptionally(restoring));
 
         assertThat(change).isDone();
@@ -427,41 +423,130 @@ class LockWaitQueueTest {
     @Test
     void transactionBehindAWaitingWriteIsNotToldOfALock() {
         release();
-        LockWaitQueue queue = queueWithManualTime(LockWaitQueue.MAX_WAIT);
+        LockWaitQueue queue = queue(1 << 20, MAX_WAIT);
         Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
         changeExpiry(queue, KEY.utf8(), attempts);
         defer(attempts.remove());
         var transaction =
                 afterPass(
-                        queue.write(
-                                table,
+                        write(
+                                queue,
                                 reader(),
                                 WaitPolicy.DEFAULT,
                                 "",
                                 null,
                                 CompletableFuture<Boolean>::new));
 
-        nowNanos.addAndGet(2 * LockWaitQueue.MAX_WAIT.toNanos());
+        thread.advance(2 * MAX_WAIT.toNanos());
 
         assertThatThrownBy(transaction::join).hasMessageEndingWith("[key_reserved]");
     }
 
     @Test
     void readThatWaitsForAReservationLearnsOfAShutdown() {
-        LockWaitQueue queue = queueWithManualTime();
-        reserve(queue, "", transaction(1), KEY);
-        var waiting = reserve(queue, "", transaction(2), KEY);
+        reserve("", transaction(1), KEY);
+        var waiting = reserve("", transaction(2), KEY);
 
-        thread.shutdown();
+        queues.close();
 
         assertThatThrownBy(waiting::join).hasMessageEndingWith("[shutting_down]");
     }
 
     @Test
     void rejectsAWriteThatWaitsTooLong() {
-        assertThatThrownBy(put(queue(1 << 20, Duration.ofMillis(10)))::join)
-                .hasCauseInstanceOf(BlockedException.class);
+        var write = put(queue(1 << 20, MAX_WAIT));
+        thread.advance(MAX_WAIT.toNanos() - 1);
+        assertThat(write).isNotDone();
+
+        thread.advance(1);
+
+        assertThatThrownBy(write::join).hasCauseInstanceOf(BlockedException.class);
         assertThat(started).isEmpty();
+    }
+
+    @Test
+    void waitingWriteWakesTheThreadOnlyAtItsDeadline() {
+        var write = afterPass(put(queue(1 << 20, MAX_WAIT)));
+
+        assertThat(thread.timerDelays()).containsExactly(MAX_WAIT);
+
+        release();
+        write.join();
+        thread.settle();
+        assertThat(thread.timerDelays()).isEmpty();
+    }
+
+    @Test
+    void reservationThatNobodyEndsExpires() {
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", transaction(1).setDurationMs(100), KEY).join();
+
+        thread.advance(Duration.ofMillis(100).toNanos());
+
+        assertThat(queue.isInUse(table)).isFalse();
+    }
+
+    @Test
+    void readIsRejectedAfterItsMaximumWait() {
+        reserve("ann", transaction(1), KEY).join();
+        var read = reserve("bob", transaction(2).setMaxWaitMs(100), KEY);
+
+        thread.advance(Duration.ofMillis(100).toNanos());
+
+        assertThatThrownBy(read::join).hasMessageEndingWith("[key_reserved]");
+    }
+
+    @Test
+    void sharedReadFollowsTheCoolDownOfAWriteThatAReaderHasDelayed() {
+        release();
+        reserve("reader", transaction(1), KEY).join();
+        var write = put(queue(1 << 20, FOREVER));
+        thread.advance(100);
+        reservations.release(table, 1, "reader", List.of());
+        write.join();
+        thread.advance(1);
+        var read = reserve("reader", transaction(2), KEY);
+
+        thread.advance(98);
+        assertThat(read).isNotDone();
+        thread.advance(1);
+        assertThat(read).isCompleted();
+    }
+
+    @Test
+    void prepareThatHoldsOtherLocksFailsAsSoonAsItsKeyIsReserved() {
+        Command prepare =
+                new Command.Prepare(
+                        UUID.randomUUID(),
+                        KEY,
+                        new Command.CasBatch(List.of(new CasStep.Remove(KEY))),
+                        List.of(),
+                        false);
+        WaitPolicy policy = CommitPriority.NONE.policy(WaitPolicy.HeldLocks.LOWER_KEYS, "");
+        var waiting =
+                afterPass(
+                        write(
+                                queue(1 << 20, FOREVER),
+                                prepare,
+                                policy,
+                                "",
+                                null,
+                                CompletableFuture<Boolean>::new));
+        assertThat(waiting).isNotDone();
+
+        reserve("ann", transaction(1), KEY).join();
+
+        assertThat(waiting).isDone();
+        assertThatThrownBy(waiting::join).hasCauseInstanceOf(ReservedException.class);
+    }
+
+    @Test
+    void waitingWriteLearnsOfAShutdown() {
+        var write = afterPass(put(queue(1 << 20, FOREVER)));
+
+        queues.close();
+
+        assertThatThrownBy(write::join).hasMessageEndingWith("[shutting_down]");
     }
 
     @Test
@@ -475,7 +560,7 @@ class LockWaitQueueTest {
 
     @Test
     void waitingWritesOfOneUserLeaveMemoryForAnother() {
-        LockWaitQueue queue = queue(100_000, FOREVER);
+        LockWaitQueue queue = queue(50_000, FOREVER);
         assertThat(Stream.generate(() -> put(queue, "ann")).limit(100).toList().getLast())
                 .isCompletedExceptionally();
 

@@ -1,21 +1,21 @@
-package io.flaredb.server.region;
+package io.flaredb.etcd.request;
 
 import io.flaredb.kv.transaction.BlockedException;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.SequencedSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The requests that wait at a region's leader for a large write of an extension. Such a write is
+ * The requests that wait at a region's leader for a large write of a key space. Such a write is
  * <i>pending</i> while it takes several log entries, and the step that ends it wakes the list.
  *
  * <p>Expensive writes, which are slow to apply or may become pending, run one at a time, and their
@@ -25,26 +25,16 @@ import org.jspecify.annotations.Nullable;
  * <p>The list affects only fairness: the state machine blocks the conflicting requests. Never
  * blocks. Thread-safe.
  */
-public final class LargeWriteWaitList {
+final class LargeWriteWaitList {
     static final Duration MIN_PAUSE = Duration.ofMillis(250);
     private static final Duration MAX_PAUSE = Duration.ofSeconds(2);
-
-    /** How a write enters the list. */
-    public enum Scheduling {
-        /** It waits only if the state machine blocks it. */
-        IMMEDIATE,
-        /** The pending write would block it, so proposing it would only fill the log. */
-        BLOCKED,
-        /** It waits for its turn. */
-        EXPENSIVE
-    }
 
     /**
      * A request that may have to wait.
      *
      * @param maxWait the time after which it is rejected
      */
-    public record Request(MemoryBudget memory, String user, int sizeBytes, Duration maxWait) {}
+    record Request(MemoryBudget memory, String user, int sizeBytes, Duration maxWait) {}
 
     /** {@code turn} completes with false if the request has waited too long. */
     private record Waiter(String user, boolean isExpensive, CompletableFuture<Boolean> turn) {}
@@ -72,14 +62,13 @@ public final class LargeWriteWaitList {
         this.scheduler = scheduler;
     }
 
-    /** Returns whether a request has failed because of a large write. */
-    public static boolean isCauseOf(Throwable failure) {
-        return Futures.unwrap(failure) instanceof BlockedException blocked
-                && blocked.reason() == RejectionReason.LARGE_WRITE;
+    static LargeWriteWaitList of(RegionPeer region) {
+        return region.extensionState(
+                LargeWriteWaitList.class, peer -> new LargeWriteWaitList(peer.scheduler()));
     }
 
-    /** Reports, after each applied change of the extension's state, whether a write is pending. */
-    public void setPending(boolean value) {
+    /** Reports, after each applied change of the key space's state, whether a write is pending. */
+    void setPending(boolean value) {
         if (value == isPending) {
             return;
         }
@@ -106,7 +95,7 @@ public final class LargeWriteWaitList {
      * Completes when the pending write that has blocked a request ends. It fails if this replica
      * knows of none, which happens on a follower and until a new leader has applied a step.
      */
-    public CompletableFuture<?> awaitEnd(Request request) {
+    CompletableFuture<?> awaitEnd(Request request) {
         synchronized (this) {
             if (isPending) {
                 return add(request, false);
@@ -115,20 +104,13 @@ public final class LargeWriteWaitList {
         return CompletableFuture.failedFuture(new BlockedException(RejectionReason.LARGE_WRITE));
     }
 
-    /** Proposes an expensive write in its turn. */
-    public <T> CompletableFuture<T> runExpensive(
-            Request request, Supplier<CompletableFuture<T>> write) {
-        CompletableFuture<?> turn;
-        synchronized (this) {
-            if (state == State.IDLE && waiters.isEmpty()) {
-                takeTurn(request.user());
-                turn = CompletableFuture.completedFuture(true);
-            } else {
-                turn = add(request, true);
-            }
+    /** Completes when an expensive write may be proposed. It must then call {@link #endTurn}. */
+    synchronized CompletableFuture<?> awaitTurn(Request request) {
+        if (state != State.IDLE || !waiters.isEmpty()) {
+            return add(request, true);
         }
-        return turn.thenCompose(
-                granted -> Futures.started(write).whenComplete((result, failure) -> endTurn()));
+        takeTurn(request.user());
+        return CompletableFuture.completedFuture(true);
     }
 
     private CompletableFuture<?> add(Request request, boolean isExpensive) {
@@ -168,7 +150,7 @@ public final class LargeWriteWaitList {
         lastUser = user;
     }
 
-    private void endTurn() {
+    void endTurn() {
         synchronized (this) {
             isProposed = false;
         }

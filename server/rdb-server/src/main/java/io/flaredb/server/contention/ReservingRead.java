@@ -1,4 +1,4 @@
-package io.flaredb.server.transaction;
+package io.flaredb.server.contention;
 
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.memory.MemoryBudget;

@@ -1,0 +1,8 @@
+/**
+ * The way of a client's write from the region's leader into the Raft log. Start at {@link
+ * io.flaredb.server.write.WritePipeline}.
+ */
+@NullMarked
+package io.flaredb.server.write;
+
+import org.jspecify.annotations.NullMarked;
