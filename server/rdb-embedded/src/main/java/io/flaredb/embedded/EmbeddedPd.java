@@ -35,10 +35,21 @@ import java.util.function.Supplier;
 /**
  * Serves the client's RPCs to an embedded placement driver. Users and roles apply only when a
  * server with TLS opens the data directory. Thread-safe.
- *
- * @param driver of the only member, which leads until it fails or is closed
  */
-record EmbeddedPd(PdNode node, PlacementDriver driver) {
+final class EmbeddedPd {
+    private final PdNode node;
+    private final PlacementDriver driver;
+
+    /**
+     * Creates the service.
+     *
+     * @param driver of the only member, which leads until it fails or is closed
+     */
+    EmbeddedPd(PdNode node, PlacementDriver driver) {
+        this.node = node;
+        this.driver = driver;
+    }
+
     /** Responds from memory, on the calling thread. */
     @SuppressWarnings("unchecked") // the name of a method determines the type of its response
     <Q, R> R query(MethodDescriptor<Q, R> method, Q request) {

@@ -120,8 +120,7 @@ public final class BackendClusterClient implements ClusterClient {
             Deadline deadline) {
         return detached(() -> {
             KvSender sender = senderWithContext(method, request, user);
-            return new ScreenedRequest(new ForwardedRequest(sender, deadline, limit, timer))
-                    .start(method, request);
+            return new ScreenedRequest(sender, deadline, limit, timer).start(method, request);
         });
     }
 

@@ -246,8 +246,9 @@ public final class DelegatedLocks {
             LockHandle lock, RegionContext user, UnaryOperator<KeyRange> widen, Deadline deadline) {
         KeyRange keys = widen.apply(new LockKeys(toBytes(lock.getName())).range());
         Bytes lease = leaseOf(lock).bytes();
-        var leases = new LeaseRequests(writerOf(user), deadline);
-        return new LeaseScreen(leases.kv(), deadline)
+        KvSender kv = writerOf(user);
+        var leases = new LeaseRequests(kv, deadline);
+        return new LeaseScreen(kv, deadline)
                 .rejects(lease)
                 .thenCompose(rejected ->
                         rejected

@@ -74,8 +74,20 @@ import org.jspecify.annotations.Nullable;
  * Executes one validated request with the Java client's operations, and builds the response that a
  * single region with all keys would give.
  */
-record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Timer timer) {
+final class ForwardedRequest {
     private static final SecureRandom RANDOM = new SecureRandom();
+
+    private final KvSender kv;
+    private final Deadline deadline;
+    private final PageLimit allowance;
+    private final Timer timer;
+
+    ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Timer timer) {
+        this.kv = kv;
+        this.deadline = deadline;
+        this.allowance = allowance;
+        this.timer = timer;
+    }
 
     /** Starts the request. Every operation that is not listed here has one key. */
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response

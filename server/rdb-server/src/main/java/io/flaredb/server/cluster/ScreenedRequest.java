@@ -11,8 +11,11 @@ import io.flaredb.client.internal.operation.LeaseScreen;
 import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KeyDeletion;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseEnded;
@@ -28,6 +31,7 @@ import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -43,10 +47,20 @@ import java.util.stream.Stream;
  * therefore resolved first, in all other regions that the first byte can select.
  */
 final class ScreenedRequest {
+    private final KvSender kv;
+    private final Deadline deadline;
+    private final PageLimit allowance;
+    private final Timer timer;
     private final ForwardedRequest forwarded;
+    private final LeaseScreen screen;
 
-    ScreenedRequest(ForwardedRequest forwarded) {
-        this.forwarded = forwarded;
+    ScreenedRequest(KvSender kv, Deadline deadline, PageLimit allowance, Timer timer) {
+        this.kv = kv;
+        this.deadline = deadline;
+        this.allowance = allowance;
+        this.timer = timer;
+        this.forwarded = new ForwardedRequest(kv, deadline, allowance, timer);
+        this.screen = new LeaseScreen(kv, deadline);
     }
 
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
@@ -67,13 +81,12 @@ final class ScreenedRequest {
 
     private CompletableFuture<LeaseGetResponse> get(LeaseGetRequest request) {
         List<Bytes> ids = request.getLeaseIdsList().stream().map(KvMessageMapper::toBytes).toList();
-        return screen().get(ids, request.getWithKeyRanges())
+        return screen.get(ids, request.getWithKeyRanges())
                 .thenApply(found -> LeaseGetResponse.newBuilder().addAllLeases(found).build());
     }
 
     private CompletableFuture<LeaseKeepAliveResponse> renew(LeaseKeepAliveRequest request) {
-        return new ForwardedRenewal(request)
-                .send(screen()::keepAlive, forwarded.deadline(), forwarded.timer());
+        return new ForwardedRenewal(request).send(screen::keepAlive, deadline, timer);
     }
 
     private CompletableFuture<LeaseGrantResponse> grant(LeaseGrantRequest request) {
@@ -85,7 +98,7 @@ final class ScreenedRequest {
         }
         Predicate<KeyRange> isOther = region -> !region.contains(aligned);
         var granted =
-                screen().keysOfRegions(prefix, isOther)
+                screen.keysOfRegions(prefix, isOther)
                         .thenCompose(others -> {
                             // The region of the prefix must either be fenced or receive the grant.
                             ForwardedRequest last =
@@ -117,16 +130,12 @@ final class ScreenedRequest {
                     }
                     return region;
                 };
-        return new ForwardedRequest(
-                new ContextSender(forwarded.kv(), check),
-                forwarded.deadline(),
-                forwarded.allowance(),
-                forwarded.timer());
+        return new ForwardedRequest(new ContextSender(kv, check), deadline, allowance, timer);
     }
 
     private CompletableFuture<LeaseRevokeResponse> revoke(LeaseRevokeRequest request) {
         Bytes id = toBytes(request.getLeaseId());
-        return screen().rejects(id)
+        return screen.rejects(id)
                 .thenCompose(rejected ->
                         rejected
                                 ? revokeEnded(id, request)
@@ -148,7 +157,7 @@ final class ScreenedRequest {
                             : LeaseRevokeResponse.newBuilder()
                                     .setLeaseEnded(LeaseEnded.getDefaultInstance())
                                     .build();
-            var leases = new LeaseRequests(forwarded.kv(), forwarded.deadline());
+            var leases = new LeaseRequests(kv, deadline);
             return KvMethod.isInGap(request.getContext())
                     ? CompletableFuture.completedFuture(response)
                     : Futures.thenReturn(
@@ -163,7 +172,7 @@ final class ScreenedRequest {
      * Resolves the write of a prefix or a lease ID, in every region that its first byte can select.
      */
     private CompletableFuture<ResolveWriteResponse> resolve(Bytes key, RequestId id) {
-        return screen().keysOfRegions(key, _ -> true)
+        return screen.keysOfRegions(key, _ -> true)
                 .thenCompose(keys -> {
                     // The cached routes may lack a split between the two.
                     var withAligned =
@@ -195,9 +204,5 @@ final class ScreenedRequest {
         Futures.forEach(keys, resolve)
                 .whenComplete((_, error) -> Futures.complete(result, fenced, error));
         return result;
-    }
-
-    private LeaseScreen screen() {
-        return new LeaseScreen(forwarded.kv(), forwarded.deadline());
     }
 }

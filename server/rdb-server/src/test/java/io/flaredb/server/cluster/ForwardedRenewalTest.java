@@ -32,10 +32,11 @@ class ForwardedRenewalTest {
                         .addLeaseIds(copyFromUtf8("a".repeat(16)))
                         .addLeaseIds(copyFromUtf8("z".repeat(16)));
         try (Timer timer = new Timer("test")) {
-            var leases = new LeaseRequests(new TwoRegions(), Deadline.after(Duration.ofMinutes(1)));
+            Deadline deadline = Deadline.after(Duration.ofMinutes(1));
+            var leases = new LeaseRequests(new TwoRegions(), deadline);
             var response =
                     new ForwardedRenewal(request.build())
-                            .send(leases::keepAlive, leases.deadline(), timer)
+                            .send(leases::keepAlive, deadline, timer)
                             .join();
 
             assertThat(response.getPendingList()).containsExactly(1);

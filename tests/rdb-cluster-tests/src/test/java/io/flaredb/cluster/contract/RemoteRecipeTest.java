@@ -17,6 +17,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.factory.DefaultFlareDb;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.OperationRunner;
@@ -38,6 +39,7 @@ import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.cluster.LocalCluster;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -57,6 +59,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
@@ -436,22 +439,23 @@ class RemoteRecipeTest extends RecipeContract {
         Bytes name = utf8("retried");
         FlareDb writer = otherClient();
         AtomicBoolean unavailable = new AtomicBoolean();
-        Supplier<Duration> timeout =
-                () -> {
+        Function<Duration, Deadline> deadlines =
+                timeout -> {
                     if (unavailable.get()) {
                         throw new UnavailableException("injected failure");
                     }
-                    return LocalCluster.CLIENT_OPTIONS.timeout();
+                    return Deadline.after(timeout);
                 };
-        var leases = (AsyncLeaseClient) db.leases().async();
-        try (Timer timer = stoppedTimer()) {
+        try (FlareDb failing =
+                        DefaultFlareDb.connect(
+                                cluster.placementAddress(),
+                                LocalCluster.CLIENT_OPTIONS,
+                                deadlines);
+                Timer timer = stoppedTimer()) {
             RecipeResources recipes =
                     new RecipeResources(
                             (AsyncCasClient) writer.cas().async(),
-                            new AsyncLeaseClient(
-                                    leases.kv(),
-                                    leases.runner().withTimeout(timeout),
-                                    leases.renewer()),
+                            (AsyncLeaseClient) failing.leases().async(),
                             new SilentWatches(),
                             timer,
                             ForkJoinPool.commonPool());

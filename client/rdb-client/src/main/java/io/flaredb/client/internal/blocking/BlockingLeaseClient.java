@@ -17,14 +17,23 @@ import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Implements {@link Leases} by waiting for the futures of {@link AsyncLeases}. Thread-safe.
- *
- * @param direct completes its futures without an executor, to wake the waiting thread sooner
- * @param executor completes the futures that resolve an interrupted write
- */
-public record BlockingLeaseClient(AsyncLeases direct, AsyncLeases async, Executor executor)
-        implements Leases {
+/** Implements {@link Leases} by waiting for the futures of {@link AsyncLeases}. Thread-safe. */
+public final class BlockingLeaseClient implements Leases {
+    private final AsyncLeases direct;
+    private final AsyncLeases async;
+    private final Executor executor;
+
+    /**
+     * Creates the client.
+     *
+     * @param direct completes its futures without an executor, to wake the waiting thread sooner
+     * @param executor completes the futures that resolve an interrupted write
+     */
+    public BlockingLeaseClient(AsyncLeases direct, AsyncLeases async, Executor executor) {
+        this.direct = direct;
+        this.async = async;
+        this.executor = executor;
+    }
 
     @Override
     public Lease grant(Duration ttl) {
@@ -87,5 +96,10 @@ public record BlockingLeaseClient(AsyncLeases direct, AsyncLeases async, Executo
     @Override
     public long revokeAll(String owner) {
         return FutureWaiter.write(direct.revokeAll(owner), WriteOutcomes::written, executor);
+    }
+
+    @Override
+    public AsyncLeases async() {
+        return async;
     }
 }

@@ -12,8 +12,14 @@ import io.flaredb.client.watch.Watches;
 import java.util.concurrent.Flow;
 
 /** Implements {@link Watches} by waiting for the futures of {@link AsyncWatches}. Thread-safe. */
-public record BlockingWatchClient(AsyncWatchClient direct, AsyncWatchClient async)
-        implements Watches {
+public final class BlockingWatchClient implements Watches {
+    private final AsyncWatchClient direct;
+    private final AsyncWatchClient async;
+
+    public BlockingWatchClient(AsyncWatchClient direct, AsyncWatchClient async) {
+        this.direct = direct;
+        this.async = async;
+    }
 
     @Override
     public Watch watch(KeyRange range, WatchOptions options, WatchListener listener) {
@@ -28,5 +34,10 @@ public record BlockingWatchClient(AsyncWatchClient direct, AsyncWatchClient asyn
     @Override
     public Flow.Publisher<WatchEvent> publisher(KeyRange range, WatchOptions options) {
         return async.publisher(range, options);
+    }
+
+    @Override
+    public AsyncWatches async() {
+        return async;
     }
 }

@@ -26,18 +26,21 @@ public final class SharedSnapshot {
     private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration MAX_RELEASE_WAIT = Duration.ofSeconds(1);
 
-    private final PinnedSender reads;
+    private final KvSender kv;
+    private final KeyRange range;
+    private final KvSender reads;
     private final SnapshotUpdateRequest handle;
     private final AtomicInteger readers;
     private final CompletableFuture<Boolean> released = new CompletableFuture<>();
 
-    private SharedSnapshot(PinnedSender reads, long handleId, int readers) {
+    private SharedSnapshot(
+            KvSender kv, long timestamp, KeyRange range, long handleId, int readers) {
         var request =
-                SnapshotUpdateRequest.newBuilder()
-                        .setHandleId(handleId)
-                        .setTimestamp(reads.timestamp());
-        this.reads = reads;
-        this.handle = KvMessageMapper.withRange(request.build(), reads.range());
+                SnapshotUpdateRequest.newBuilder().setHandleId(handleId).setTimestamp(timestamp);
+        this.kv = kv;
+        this.range = range;
+        this.reads = new PinnedSender(kv, timestamp, range, new AtomicBoolean());
+        this.handle = KvMessageMapper.withRange(request.build(), range);
         this.readers = new AtomicInteger(readers);
     }
 
@@ -54,9 +57,8 @@ public final class SharedSnapshot {
                         KvMessageMapper.withRange(request.build(), range),
                         deadline)
                 .thenApply(opened -> {
-                    var reads =
-                            new PinnedSender(kv, opened.getTimestamp(), range, new AtomicBoolean());
-                    var snapshot = new SharedSnapshot(reads, handleId, readers);
+                    var snapshot =
+                            new SharedSnapshot(kv, opened.getTimestamp(), range, handleId, readers);
                     timer.poll(
                             snapshot.released,
                             RENEWAL_INTERVAL.toNanos(),
@@ -93,6 +95,6 @@ public final class SharedSnapshot {
     private CompletableFuture<?> update(
             KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> method) {
         Deadline deadline = Deadline.after(RENEWAL_INTERVAL);
-        return reads.sender().read(method, reads.range().startInclusive(), handle, deadline);
+        return kv.read(method, range.startInclusive(), handle, deadline);
     }
 }

@@ -37,17 +37,27 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Implements the lease operations for both remote and embedded backends. Thread-safe.
- *
- * @param kv its reads must never be stale and never block
- */
-public record AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer)
-        implements AsyncLeases {
+/** Implements the lease operations for both remote and embedded backends. Thread-safe. */
+public final class AsyncLeaseClient implements AsyncLeases {
     private static final int CONCURRENT_REVOCATIONS = 64;
 
     /** Knowing a lease's ID allows attaching keys to it. */
     private static final SecureRandom RANDOM = new SecureRandom();
+
+    private final KvSender kv;
+    private final OperationRunner runner;
+    private final LeaseRenewer renewer;
+
+    /**
+     * Creates the client.
+     *
+     * @param kv its reads must never be stale and never block
+     */
+    public AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer) {
+        this.kv = kv;
+        this.runner = runner;
+        this.renewer = renewer;
+    }
 
     @Override
     public CompletableFuture<Lease> grant(Duration ttl) {

@@ -46,7 +46,14 @@ import org.jspecify.annotations.Nullable;
  * Sends validated lease requests to their regions and combines the responses. The Java API and the
  * store's forwarding share this class.
  */
-public record LeaseRequests(KvSender kv, Deadline deadline) {
+public final class LeaseRequests {
+    private final KvSender kv;
+    private final Deadline deadline;
+
+    public LeaseRequests(KvSender kv, Deadline deadline) {
+        this.kv = kv;
+        this.deadline = deadline;
+    }
 
     /** Grants a lease in the region that contains {@code idPrefix}. */
     public CompletableFuture<LeaseGrantResponse> grant(Bytes idPrefix, long ttlMs) {

@@ -21,8 +21,7 @@ import java.util.function.Function;
  * and validated. A large one is read from a snapshot, because its first entries are delivered
  * before a validation could end.
  */
-public record StreamingScan(
-        AsyncCasClient cas, ConsistentReader consistent, KeyRange range, ScanOptions options) {
+public final class StreamingScan {
     /** No further page is buffered beyond this size. */
     private static final int MAX_BUFFERED_BYTES = 4 << 20;
 
@@ -31,6 +30,19 @@ public record StreamingScan(
     /** Ends a read before its validation. */
     private static final class BufferFullException extends RuntimeException {
         private static final long serialVersionUID = 1;
+    }
+
+    private final AsyncCasClient cas;
+    private final ConsistentReader consistent;
+    private final KeyRange range;
+    private final ScanOptions options;
+
+    StreamingScan(
+            AsyncCasClient cas, ConsistentReader consistent, KeyRange range, ScanOptions options) {
+        this.cas = cas;
+        this.consistent = consistent;
+        this.range = range;
+        this.options = options;
     }
 
     /** Returns the whole result, or nothing if it is too large to buffer. */

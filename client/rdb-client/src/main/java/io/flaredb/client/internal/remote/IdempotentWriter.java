@@ -22,14 +22,41 @@ import org.jspecify.annotations.Nullable;
  * Assigns request IDs to writes and retries them until a response arrives. Every attempt carries
  * the same ID, even after a leader change. The region therefore applies the write at most once and
  * responds to a duplicate with the original result. Thread-safe.
- *
- * @param retry repeats the writes. The sender's own loop repeats the lookups of unknown outcomes.
  */
-record IdempotentWriter(
-        RegionRequestSender leaderSender, RetryLoop retry, RegionSessions sessions) {
-    /** Creates a writer that shares no session with another. */
-    IdempotentWriter(RegionRequestSender leaderSender) {
-        this(leaderSender, leaderSender.retry(), new RegionSessions(System::currentTimeMillis));
+final class IdempotentWriter {
+    private final RegionRequestSender leaderSender;
+    private final RegionLocator locator;
+    private final StoreRpcClient stores;
+    private final RetryLoop retry;
+    private final RegionSessions sessions;
+
+    /**
+     * Creates the writer.
+     *
+     * @param retry repeats the writes. The sender's own loop repeats the lookups of unknown
+     *     outcomes.
+     */
+    IdempotentWriter(
+            RegionRequestSender leaderSender,
+            RegionLocator locator,
+            StoreRpcClient stores,
+            RetryLoop retry,
+            RegionSessions sessions) {
+        this.leaderSender = leaderSender;
+        this.locator = locator;
+        this.stores = stores;
+        this.retry = retry;
+        this.sessions = sessions;
+    }
+
+    /** Returns a writer that shares no session with another. */
+    IdempotentWriter withOwnSessions() {
+        return new IdempotentWriter(
+                leaderSender,
+                locator,
+                stores,
+                retry,
+                new RegionSessions(System::currentTimeMillis));
     }
 
     /**
@@ -62,7 +89,6 @@ record IdempotentWriter(
 
         CompletableFuture<R> attempt(RetryLoop.AttemptContext context) {
             state.bind(context);
-            RegionLocator locator = leaderSender.locator();
             Route cached = locator.findCached(write.routingKey());
             return cached != null
                     ? send(cached)
@@ -73,14 +99,12 @@ record IdempotentWriter(
             Q request = write.request().apply(route, requestId(route));
             sent = request;
             hasEnteredGap |= route.isGap();
-            return leaderSender
-                    .stores()
-                    .attempt(
-                            route,
-                            StoreMethod.of(write.method()),
-                            request,
-                            (region, response) -> response,
-                            state);
+            return stores.attempt(
+                    route,
+                    StoreMethod.of(write.method()),
+                    request,
+                    (region, response) -> response,
+                    state);
         }
 
         private RequestId requestId(Route route) {

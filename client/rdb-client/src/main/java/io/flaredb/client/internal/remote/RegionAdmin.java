@@ -54,12 +54,8 @@ public final class RegionAdmin {
     private final StoreRpcClient stores;
     private final RetryLoop retry;
 
-    RegionAdmin(
-            RegionRequestSender regions,
-            RegionLocator locator,
-            StoreRpcClient stores,
-            RetryLoop retry) {
-        this.regions = regions;
+    RegionAdmin(RegionLocator locator, StoreRpcClient stores, RetryLoop retry) {
+        this.regions = new RegionRequestSender(locator, stores, retry, /* staleReads= */ false);
         this.locator = locator;
         this.stores = stores;
         this.retry = retry;

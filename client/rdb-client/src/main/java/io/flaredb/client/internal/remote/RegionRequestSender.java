@@ -15,11 +15,25 @@ import java.util.function.Supplier;
 /**
  * Sends requests that need no request ID to a region, and retries them until one succeeds or the
  * deadline expires. Thread-safe.
- *
- * @param staleReads whether any replica may serve a request, instead of the leader
  */
-record RegionRequestSender(
-        RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
+final class RegionRequestSender {
+    private final RegionLocator locator;
+    private final StoreRpcClient stores;
+    private final RetryLoop retry;
+    private final boolean staleReads;
+
+    /**
+     * Creates the sender.
+     *
+     * @param staleReads whether any replica may serve a request, instead of the leader
+     */
+    RegionRequestSender(
+            RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
+        this.locator = locator;
+        this.stores = stores;
+        this.retry = retry;
+        this.staleReads = staleReads;
+    }
 
     /** Returns a sender for reads that any replica may serve. */
     RegionRequestSender stale() {

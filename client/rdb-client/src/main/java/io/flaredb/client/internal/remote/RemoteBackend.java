@@ -15,6 +15,7 @@ import io.flaredb.client.internal.pd.TimestampStream;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
+import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.MemberProbe;
@@ -85,6 +86,7 @@ public final class RemoteBackend implements Backend {
     /** The timeouts and retries of a burst of other requests must not delay those of a renewal. */
     private final Timer coordinationTimer;
 
+    private final RegionSessions sessions = new RegionSessions(System::currentTimeMillis);
     private final PlacementClient placement;
     private final PdAdmin pdAdmin;
     private final RegionAdmin regionAdmin;
@@ -134,10 +136,8 @@ public final class RemoteBackend implements Backend {
                         health,
                         timer,
                         burstLimit(identity, new CallLimiter(MAX_CALLS, timer), null));
-        RegionRequestSender regions =
-                new RegionRequestSender(locator, stores, retry, /* staleReads= */ false);
-        this.kv = new RemoteKvSender(regions, new IdempotentWriter(regions), null);
-        this.regionAdmin = new RegionAdmin(regions, locator, stores, retry);
+        this.kv = newSender(locator, stores, retry);
+        this.regionAdmin = new RegionAdmin(locator, stores, retry);
 
         this.watchChannels = threads.newWatchPool(identity);
         this.watches =
@@ -160,8 +160,12 @@ public final class RemoteBackend implements Backend {
                                 coordinationTimer,
                                 burstLimit(identity, limiter, exempt));
         StoreRpcClient coordinationStores = storesExempting.apply(KvMethod.CAS_GET_VERSION);
-        this.coordinationKv = coordinationSender(coordinationStores);
-        this.renewalKv = coordinationSender(storesExempting.apply(KvMethod.LEASE_KEEP_ALIVE));
+        this.coordinationKv = newSender(coordinationLocator, coordinationStores, renewalRetry);
+        this.renewalKv =
+                newSender(
+                        coordinationLocator,
+                        storesExempting.apply(KvMethod.LEASE_KEEP_ALIVE),
+                        renewalRetry);
         this.lockWatches =
                 new RemoteWatchTransport(
                         coordinationChannels,
@@ -190,12 +194,11 @@ public final class RemoteBackend implements Backend {
         return identity.isStore() ? null : new StoreRpcClient.BurstLimit(limiter, exempt);
     }
 
-    private RemoteKvSender coordinationSender(StoreRpcClient stores) {
-        var regions =
-                new RegionRequestSender(
-                        stores.locator(), stores, renewalRetry, /* staleReads= */ false);
-        return new RemoteKvSender(
-                regions, new IdempotentWriter(regions, retry, kv.writer().sessions()), null);
+    private RemoteKvSender newSender(
+            RegionLocator locator, StoreRpcClient stores, RetryLoop readRetry) {
+        var reader = new RegionRequestSender(locator, stores, readRetry, /* staleReads= */ false);
+        var writer = new IdempotentWriter(reader, locator, stores, retry, sessions);
+        return new RemoteKvSender(reader, writer, channels.hasTls(), null);
     }
 
     private static List<HostAndPort> parseEndpoints(String endpoints) {
@@ -233,12 +236,12 @@ public final class RemoteBackend implements Backend {
 
     @Override
     public KvSender kv(RequestId callerId) {
-        return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
+        return kv.withCallerId(callerId);
     }
 
     @Override
     public KvSender kvWithOwnSessions() {
-        return new RemoteKvSender(kv.reader(), new IdempotentWriter(kv.reader()), null);
+        return kv.withOwnSessions();
     }
 
     @Override

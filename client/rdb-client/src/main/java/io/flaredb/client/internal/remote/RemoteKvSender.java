@@ -14,17 +14,40 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Sends key-value requests to the stores of a cluster over gRPC. Thread-safe.
- *
- * @param callerId the request ID of every write, or null to assign a new ID to each
- */
-record RemoteKvSender(
-        RegionRequestSender reader, IdempotentWriter writer, @Nullable RequestId callerId)
-        implements KvSender {
+/** Sends key-value requests to the stores of a cluster over gRPC. Thread-safe. */
+final class RemoteKvSender implements KvSender {
+    private final RegionRequestSender reader;
+    private final IdempotentWriter writer;
+    private final boolean hasTls;
+    private final @Nullable RequestId callerId;
+
+    /**
+     * Creates the sender.
+     *
+     * @param callerId the request ID of every write, or null to assign a new ID to each
+     */
+    RemoteKvSender(
+            RegionRequestSender reader,
+            IdempotentWriter writer,
+            boolean hasTls,
+            @Nullable RequestId callerId) {
+        this.reader = reader;
+        this.writer = writer;
+        this.hasTls = hasTls;
+        this.callerId = callerId;
+    }
+
+    KvSender withCallerId(RequestId id) {
+        return new RemoteKvSender(reader, writer, hasTls, id);
+    }
+
+    KvSender withOwnSessions() {
+        return new RemoteKvSender(reader, writer.withOwnSessions(), hasTls, callerId);
+    }
+
     @Override
     public KvSender stale() {
-        return new RemoteKvSender(reader.stale(), writer, callerId);
+        return new RemoteKvSender(reader.stale(), writer, hasTls, callerId);
     }
 
     @Override
@@ -40,7 +63,7 @@ record RemoteKvSender(
     @Override
     public <Q, R> CompletableFuture<?> authorize(
             KvMethod<Q, R> method, Bytes key, Supplier<Q> request, Deadline deadline) {
-        if (!reader.stores().channels().hasTls()) {
+        if (!hasTls) {
             return CompletableFuture.completedFuture(true);
         }
         Q whole = request.get();

@@ -51,15 +51,32 @@ import org.jspecify.annotations.Nullable;
  * slow, another attempt starts, and the first response wins. The request ID makes this safe for
  * writes. A membership change or leadership transfer that may have been sent is never hedged and
  * waits until its deadline.
- *
- * @param burstLimit null if small unary calls never wait
  */
-record StoreRpcClient(
-        ChannelPool channels,
-        RegionLocator locator,
-        StoreHealth health,
-        Timer timer,
-        @Nullable BurstLimit burstLimit) {
+final class StoreRpcClient {
+    private final ChannelPool channels;
+    private final RegionLocator locator;
+    private final StoreHealth health;
+    private final Timer timer;
+    private final @Nullable BurstLimit burstLimit;
+
+    /**
+     * Creates the client.
+     *
+     * @param burstLimit null if small unary calls never wait
+     */
+    StoreRpcClient(
+            ChannelPool channels,
+            RegionLocator locator,
+            StoreHealth health,
+            Timer timer,
+            @Nullable BurstLimit burstLimit) {
+        this.channels = channels;
+        this.locator = locator;
+        this.health = health;
+        this.timer = timer;
+        this.burstLimit = burstLimit;
+    }
+
     /** Makes the small unary calls pass a limiter, except those of one method. */
     record BurstLimit(CallLimiter limiter, @Nullable KvMethod<?, ?> exempt) {
         boolean appliesTo(StoreMethod<?, ?> method) {

@@ -7,9 +7,11 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
@@ -20,25 +22,36 @@ import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.SnapshotUpdateResponse;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
 
 /** An open snapshot. Thread-safe. */
 final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
         implements Snapshot {
-    private final SnapshotClient client;
-    private final PinnedSender pinned;
+    private final KvSender kv;
+    private final KvSender pinned;
+    private final OperationRunner direct;
     private final KeyRange range;
     private final SnapshotUpdateRequest handle;
     private final long timestamp;
     private final AtomicBoolean closed;
     private final SnapshotReader<Bytes, KeyValue> raw;
 
-    DefaultSnapshot(SnapshotClient client, PinnedSender pinned, long handleId) {
-        super(client, pinned, client.casOver());
-        this.client = client;
+    DefaultSnapshot(
+            KvSender kv,
+            OperationRunner direct,
+            BiFunction<KvSender, OperationRunner, AsyncCasClient> casOver,
+            long timestamp,
+            KeyRange range,
+            long handleId) {
+        AtomicBoolean closed = new AtomicBoolean();
+        KvSender pinned = new PinnedSender(kv, timestamp, range, closed);
+        super(direct, pinned, casOver);
+        this.kv = kv;
         this.pinned = pinned;
-        this.range = pinned.range();
-        this.timestamp = pinned.timestamp();
-        this.closed = pinned.closed();
+        this.direct = direct;
+        this.range = range;
+        this.timestamp = timestamp;
+        this.closed = closed;
         this.handle =
                 KvMessageMapper.withRange(
                         SnapshotUpdateRequest.newBuilder()
@@ -46,7 +59,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
                                 .setTimestamp(timestamp)
                                 .build(),
                         range);
-        this.raw = new PinnedReader<>(client, pinned, AsyncRawClient::new);
+        this.raw = new PinnedReader<>(direct, pinned, AsyncRawClient::new);
     }
 
     @Override
@@ -62,17 +75,17 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
     @Override
     public Iterable<VersionedEntry> scanWithLeaseTtls(KeyRange keys) {
         Iterable<VersionedEntry> entries = scan(keys);
-        return () -> new LeaseTtlIterator(entries.iterator(), pinned, client.direct());
+        return () -> new LeaseTtlIterator(entries.iterator(), range, pinned, kv, direct);
     }
 
     @Override
     public void renew() {
-        FutureWaiter.read(renewOn(client.direct()));
+        FutureWaiter.read(renewOn(direct));
     }
 
     @Override
     public CompletableFuture<Void> renewAsync() {
-        return renewOn(client.direct().dispatching());
+        return renewOn(direct.dispatching());
     }
 
     private CompletableFuture<Void> renewOn(OperationRunner runner) {
@@ -85,7 +98,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
     @Override
     public void close() {
         try {
-            FutureWaiter.read(closeOn(client.direct()));
+            FutureWaiter.read(closeOn(direct));
         } catch (UnavailableException interrupted) {
             // The release continues, and the thread keeps its interrupt status.
         }
@@ -93,7 +106,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return closeOn(client.direct().dispatching());
+        return closeOn(direct.dispatching());
     }
 
     private CompletableFuture<Void> closeOn(OperationRunner runner) {
@@ -107,8 +120,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
 
     private CompletableFuture<Void> update(
             KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> method, Deadline deadline) {
-        return client.kv()
-                .read(method, range.startInclusive(), handle, deadline)
+        return kv.read(method, range.startInclusive(), handle, deadline)
                 .thenAccept(response -> {
                     if (response.getLost()) {
                         throw new SnapshotLostException(timestamp);

@@ -11,7 +11,6 @@ import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.proto.kv.LeaseStatus;
@@ -36,14 +35,22 @@ final class LeaseTtlIterator extends AbstractIterator<VersionedEntry> {
     private static final int BATCH_BYTES = 1 << 20;
 
     private final Iterator<VersionedEntry> entries;
-    private final PinnedSender pinned;
+    private final KeyRange snapshotRange;
+    private final KvSender pinned;
+    private final KvSender current;
     private final OperationRunner runner;
     private Iterator<VersionedEntry> batch = Collections.emptyIterator();
 
     LeaseTtlIterator(
-            Iterator<VersionedEntry> entries, PinnedSender pinned, OperationRunner runner) {
+            Iterator<VersionedEntry> entries,
+            KeyRange snapshotRange,
+            KvSender pinned,
+            KvSender current,
+            OperationRunner runner) {
         this.entries = entries;
+        this.snapshotRange = snapshotRange;
         this.pinned = pinned;
+        this.current = current;
         this.runner = runner;
     }
 
@@ -86,7 +93,7 @@ final class LeaseTtlIterator extends AbstractIterator<VersionedEntry> {
     }
 
     private Map<Bytes, LeaseStatus> readLeases(List<Bytes> ids) {
-        if (!pinned.range().equals(KeyRange.ALL)) {
+        if (!snapshotRange.equals(KeyRange.ALL)) {
             throw new InvalidRequestException(
                     "a key is attached to a lease, which a snapshot of a range cannot read; open a snapshot of all keys");
         }
@@ -101,7 +108,7 @@ final class LeaseTtlIterator extends AbstractIterator<VersionedEntry> {
 
     /** Fails if a lease has ended, because its keys may have had years left in the snapshot. */
     private Map<Bytes, LeaseStatus> readCurrentLeases(List<Bytes> ids) {
-        Map<Bytes, LeaseStatus> leases = readLeases(pinned.sender(), ids);
+        Map<Bytes, LeaseStatus> leases = readLeases(current, ids);
         leases.forEach((id, lease) -> {
             if (lease.getTtlMs() == 0) {
                 throw new UnavailableException(

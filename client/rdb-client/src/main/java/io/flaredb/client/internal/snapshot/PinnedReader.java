@@ -13,11 +13,11 @@ class PinnedReader<V, E> extends BlockingReader<V, E> implements SnapshotReader<
     private final AsyncSnapshotReader<V, E> async;
 
     PinnedReader(
-            SnapshotClient client,
+            OperationRunner direct,
             KvSender pinned,
             BiFunction<KvSender, OperationRunner, ? extends KeySpaceReader<V, E>> readers) {
-        super(readers.apply(pinned.forBlockingCallers(), client.direct()));
-        this.async = readers.apply(pinned, client.direct().dispatching());
+        super(readers.apply(pinned.forBlockingCallers(), direct));
+        this.async = readers.apply(pinned, direct.dispatching());
     }
 
     @Override

@@ -6,7 +6,6 @@ import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
@@ -15,18 +14,28 @@ import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
 
-/**
- * Opens snapshots. Thread-safe.
- *
- * @param casOver creates a client that reads CAS keys through a sender
- */
-public record SnapshotClient(
-        KvSender kv,
-        OperationRunner direct,
-        BiFunction<KvSender, OperationRunner, AsyncCasClient> casOver) {
+/** Opens snapshots. Thread-safe. */
+public final class SnapshotClient {
+    private final KvSender kv;
+    private final OperationRunner direct;
+    private final BiFunction<KvSender, OperationRunner, AsyncCasClient> casOver;
+
+    /**
+     * Creates the client.
+     *
+     * @param casOver creates a client that reads CAS keys through a sender
+     */
+    public SnapshotClient(
+            KvSender kv,
+            OperationRunner direct,
+            BiFunction<KvSender, OperationRunner, AsyncCasClient> casOver) {
+        this.kv = kv;
+        this.direct = direct;
+        this.casOver = casOver;
+    }
+
     public Snapshot open(KeyRange range, Duration lifetime) {
         return FutureWaiter.resource(openOn(direct, range, lifetime), Snapshot::closeAsync);
     }
@@ -57,7 +66,7 @@ public record SnapshotClient(
                         KvMessageMapper.withRange(request.build(), range),
                         deadline)
                 .thenApply(opened ->
-                        new PinnedSender(kv, opened.getTimestamp(), range, new AtomicBoolean()))
-                .thenApply(pinned -> new DefaultSnapshot(this, pinned, handleId));
+                        new DefaultSnapshot(
+                                kv, direct, casOver, opened.getTimestamp(), range, handleId));
     }
 }

@@ -14,8 +14,20 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Names a snapshot in every read that it sends, until the snapshot is closed. */
-public record PinnedSender(KvSender sender, long timestamp, KeyRange range, AtomicBoolean closed)
-        implements KvSender {
+public final class PinnedSender implements KvSender {
+    private final KvSender sender;
+    private final long timestamp;
+    private final KeyRange range;
+    private final AtomicBoolean closed;
+
+    /** Creates a sender that rejects reads outside of the range, and once the flag is set. */
+    public PinnedSender(KvSender sender, long timestamp, KeyRange range, AtomicBoolean closed) {
+        this.sender = sender;
+        this.timestamp = timestamp;
+        this.range = range;
+        this.closed = closed;
+    }
+
     /** Creates a sender that leaves all checks to the stores. */
     public PinnedSender(KvSender sender, long timestamp) {
         this(sender, timestamp, KeyRange.ALL, new AtomicBoolean());
