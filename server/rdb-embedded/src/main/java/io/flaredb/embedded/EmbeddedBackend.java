@@ -39,6 +39,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.LongFunction;
 import java.util.function.Supplier;
 
 /** The backend for a store and a placement driver that run in this process. Thread-safe. */
@@ -86,14 +87,24 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public <Q, R> R queryPd(MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        return join(fromMemory(deadline, () -> new EmbeddedPd(pd, driver).query(method, request)));
+    public <Q, R> R queryPd(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
+        return join(
+                fromMemory(
+                        deadline,
+                        () ->
+                                new EmbeddedPd(pd, driver)
+                                        .query(method, request.apply(driver.clusterId()))));
     }
 
     @Override
     public <Q, R> R changePd(
-            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
-        return new EmbeddedPd(pd, driver).change(method, request, unknownOutcome, deadline);
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline) {
+        return new EmbeddedPd(pd, driver)
+                .change(method, request.apply(driver.clusterId()), unknownOutcome, deadline);
     }
 
     @Override

@@ -15,7 +15,7 @@ import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.WhoAmIResponse;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.EmptyMessages;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.GetActivityRequest;
 import io.flaredb.proto.pd.GetActivityResponse;
@@ -30,7 +30,6 @@ import io.grpc.MethodDescriptor;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Supplier;
 
 /**
  * Serves the client's RPCs to an embedded placement driver. Users and roles apply only when a
@@ -92,10 +91,8 @@ final class EmbeddedPd {
     /** Commits a change on another thread, so that a stalled disk cannot outlast the deadline. */
     <Q, R> R change(
             MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
-        Supplier<R> commit =
-                () -> commit(method, MessageFields.with(request, "cluster_id", driver.clusterId()));
         try {
-            return VirtualThreads.start(commit)
+            return VirtualThreads.start(() -> commit(method, request))
                     .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                     .join();
         } catch (CompletionException e) {
@@ -125,7 +122,7 @@ final class EmbeddedPd {
         } else {
             throw requiresCluster("has one replica per region");
         }
-        return MessageFields.empty(method.getResponseMarshaller());
+        return EmptyMessages.responseOf(method);
     }
 
     private static RequestRejectedException requiresCluster(String reason) {

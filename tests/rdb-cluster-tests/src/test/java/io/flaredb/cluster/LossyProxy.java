@@ -5,7 +5,6 @@ import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc;
@@ -138,10 +137,11 @@ final class LossyProxy implements AutoCloseable {
         replacement = value;
     }
 
+    @SuppressWarnings("unchecked") // the copy has the type of the request
     private <Q> Q replaced(Q request) {
         ByteString value = replacement;
-        return value != null && request instanceof CasPutRequest
-                ? MessageFields.with(request, "value", value)
+        return value != null && request instanceof CasPutRequest put
+                ? (Q) put.toBuilder().setValue(value).build()
                 : request;
     }
 

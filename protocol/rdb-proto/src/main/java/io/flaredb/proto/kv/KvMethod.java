@@ -1,5 +1,7 @@
 package io.flaredb.proto.kv;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
 import io.flaredb.proto.kv.BatchCommand.RequestCase;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.grpc.MethodDescriptor;
@@ -10,14 +12,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Describes one key-value RPC of {@code kvrpc.proto} or {@code kvinternal.proto}. The constants of
  * this class are the table from which clients and stores send, bind and dispatch requests without
  * per-operation code.
+ *
+ * <p>A constant lists the accessors of the fields that routing, retries and paging need. Its
+ * request has a {@code context}, and its response a {@code region_error}.
  *
  * <p>Instances are immutable and are compared by identity.
  *
@@ -43,293 +48,418 @@ public final class KvMethod<Q, R> {
             new EnumMap<>(RequestCase.class);
 
     public static final KvMethod<RawPutRequest, RawPutResponse> RAW_PUT =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getRawPutMethod(),
-                    RawPutRequest::getContext,
-                    RawPutResponse::hasRegionError,
-                    RawPutResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getRawPutMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.RAW_PUT,
                             BatchCommand::getRawPut,
                             BatchCommand.Builder::setRawPut,
                             BatchResponse::getRawPut,
-                            BatchResponse.Builder::setRawPut));
+                            BatchResponse.Builder::setRawPut);
 
     public static final KvMethod<RawGetRequest, RawGetResponse> RAW_GET =
-            batched(
-                    Kind.READ,
-                    FlareKvGrpc.getRawGetMethod(),
-                    RawGetRequest::getContext,
-                    RawGetResponse::hasRegionError,
-                    RawGetResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.READ, FlareKvGrpc.getRawGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.RAW_GET,
                             BatchCommand::getRawGet,
                             BatchCommand.Builder::setRawGet,
                             BatchResponse::getRawGet,
-                            BatchResponse.Builder::setRawGet));
+                            BatchResponse.Builder::setRawGet);
 
     public static final KvMethod<RawDeleteRequest, RawDeleteResponse> RAW_DELETE =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getRawDeleteMethod(),
-                    RawDeleteRequest::getContext,
-                    RawDeleteResponse::hasRegionError,
-                    RawDeleteResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getRawDeleteMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.RAW_DELETE,
                             BatchCommand::getRawDelete,
                             BatchCommand.Builder::setRawDelete,
                             BatchResponse::getRawDelete,
-                            BatchResponse.Builder::setRawDelete));
+                            BatchResponse.Builder::setRawDelete);
 
     public static final KvMethod<RawScanRequest, RawScanResponse> RAW_SCAN =
-            unary(Kind.READ, FlareKvGrpc.getRawScanMethod());
+            define(Kind.READ, FlareKvGrpc.getRawScanMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<RawBatchGetRequest, RawBatchGetResponse> RAW_BATCH_GET =
-            unary(Kind.READ, FlareKvGrpc.getRawBatchGetMethod());
+            define(Kind.READ, FlareKvGrpc.getRawBatchGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<RawBatchPutRequest, RawBatchPutResponse> RAW_BATCH_PUT =
-            unary(Kind.WRITE, FlareKvGrpc.getRawBatchPutMethod());
+            define(Kind.WRITE, FlareKvGrpc.getRawBatchPutMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> RAW_DELETE_RANGE =
-            unary(Kind.WRITE, FlareKvGrpc.getRawDeleteRangeMethod());
+            define(Kind.WRITE, FlareKvGrpc.getRawDeleteRangeMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CountRequest, CountResponse> RAW_COUNT =
-            unary(Kind.READ, FlareKvGrpc.getRawCountMethod());
+            define(Kind.READ, FlareKvGrpc.getRawCountMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CompareAndSwapRequest, CompareAndSwapResponse> COMPARE_AND_SWAP =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCompareAndSwapMethod(),
-                    CompareAndSwapRequest::getContext,
-                    CompareAndSwapResponse::hasRegionError,
-                    CompareAndSwapResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getCompareAndSwapMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.COMPARE_AND_SWAP,
                             BatchCommand::getCompareAndSwap,
                             BatchCommand.Builder::setCompareAndSwap,
                             BatchResponse::getCompareAndSwap,
-                            BatchResponse.Builder::setCompareAndSwap));
+                            BatchResponse.Builder::setCompareAndSwap);
 
     public static final KvMethod<CompareAndDeleteRequest, CompareAndSwapResponse>
             COMPARE_AND_DELETE =
-                    batched(
-                            Kind.WRITE,
-                            FlareKvGrpc.getCompareAndDeleteMethod(),
-                            CompareAndDeleteRequest::getContext,
-                            CompareAndSwapResponse::hasRegionError,
-                            CompareAndSwapResponse::getRegionError,
-                            new Batching<>(
+                    define(Kind.WRITE, FlareKvGrpc.getCompareAndDeleteMethod())
+                            .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                            .requestId(
+                                    q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                            .key(q -> q.getKey())
+                            .error(
+                                    r -> r.getRegionError(),
+                                    (r, v) -> r.toBuilder().setRegionError(v))
+                            .batched(
                                     RequestCase.COMPARE_AND_DELETE,
                                     BatchCommand::getCompareAndDelete,
                                     BatchCommand.Builder::setCompareAndDelete,
                                     BatchResponse::getCompareAndDelete,
-                                    BatchResponse.Builder::setCompareAndDelete));
+                                    BatchResponse.Builder::setCompareAndDelete);
 
     public static final KvMethod<CasPutRequest, CasPutResponse> CAS_PUT =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCasPutMethod(),
-                    CasPutRequest::getContext,
-                    CasPutResponse::hasRegionError,
-                    CasPutResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getCasPutMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.CAS_PUT,
                             BatchCommand::getCasPut,
                             BatchCommand.Builder::setCasPut,
                             BatchResponse::getCasPut,
-                            BatchResponse.Builder::setCasPut));
+                            BatchResponse.Builder::setCasPut);
 
     public static final KvMethod<CasIncrementRequest, CasIncrementResponse> CAS_INCREMENT =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCasIncrementMethod(),
-                    CasIncrementRequest::getContext,
-                    CasIncrementResponse::hasRegionError,
-                    CasIncrementResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getCasIncrementMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.CAS_INCREMENT,
                             BatchCommand::getCasIncrement,
                             BatchCommand.Builder::setCasIncrement,
                             BatchResponse::getCasIncrement,
-                            BatchResponse.Builder::setCasIncrement));
+                            BatchResponse.Builder::setCasIncrement);
 
     public static final KvMethod<CasExpireRequest, CompareAndSwapResponse> CAS_EXPIRE =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCasExpireMethod(),
-                    CasExpireRequest::getContext,
-                    CompareAndSwapResponse::hasRegionError,
-                    CompareAndSwapResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getCasExpireMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.CAS_EXPIRE,
                             BatchCommand::getCasExpire,
                             BatchCommand.Builder::setCasExpire,
                             BatchResponse::getCasExpire,
-                            BatchResponse.Builder::setCasExpire));
+                            BatchResponse.Builder::setCasExpire);
 
     public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET =
-            batched(
-                    Kind.READ,
-                    FlareKvGrpc.getCasGetMethod(),
-                    CasGetRequest::getContext,
-                    CasGetResponse::hasRegionError,
-                    CasGetResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.READ, FlareKvGrpc.getCasGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.CAS_GET,
                             BatchCommand::getCasGet,
                             BatchCommand.Builder::setCasGet,
                             BatchResponse::getCasGet,
-                            BatchResponse.Builder::setCasGet));
+                            BatchResponse.Builder::setCasGet);
 
     public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET_VERSION =
-            unary(Kind.READ, FlareKvGrpc.getCasGetVersionMethod());
+            define(Kind.READ, FlareKvGrpc.getCasGetVersionMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
-            unary(Kind.READ, FlareKvGrpc.getCasScanMethod());
+            define(Kind.READ, FlareKvGrpc.getCasScanMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CasBatchGetRequest, CasBatchGetResponse> CAS_BATCH_GET =
-            unary(Kind.READ, FlareKvGrpc.getCasBatchGetMethod());
+            define(Kind.READ, FlareKvGrpc.getCasBatchGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CasBatchRequest, CasBatchResponse> CAS_BATCH =
-            unary(Kind.WRITE, FlareKvGrpc.getCasBatchMethod());
+            define(Kind.WRITE, FlareKvGrpc.getCasBatchMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CommitRequest, CommitResponse> COMMIT =
-            batched(
-                    Kind.WRITE,
-                    FlareKvGrpc.getCommitMethod(),
-                    CommitRequest::getContext,
-                    CommitResponse::hasRegionError,
-                    CommitResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvGrpc.getCommitMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.COMMIT,
                             BatchCommand::getCommit,
                             BatchCommand.Builder::setCommit,
                             BatchResponse::getCommit,
-                            BatchResponse.Builder::setCommit));
+                            BatchResponse.Builder::setCommit);
 
     public static final KvMethod<TxnPrepareRequest, TxnPrepareResponse> TXN_PREPARE =
-            batched(
-                    Kind.WRITE,
-                    FlareKvInternalGrpc.getTxnPrepareMethod(),
-                    TxnPrepareRequest::getContext,
-                    TxnPrepareResponse::hasRegionError,
-                    TxnPrepareResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvInternalGrpc.getTxnPrepareMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.TXN_PREPARE,
                             BatchCommand::getTxnPrepare,
                             BatchCommand.Builder::setTxnPrepare,
                             BatchResponse::getTxnPrepare,
-                            BatchResponse.Builder::setTxnPrepare));
+                            BatchResponse.Builder::setTxnPrepare);
 
     public static final KvMethod<TxnFinishRequest, TxnFinishResponse> TXN_FINISH =
-            batched(
-                    Kind.REPEATABLE,
-                    FlareKvInternalGrpc.getTxnFinishMethod(),
-                    TxnFinishRequest::getContext,
-                    TxnFinishResponse::hasRegionError,
-                    TxnFinishResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getTxnFinishMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.TXN_FINISH,
                             BatchCommand::getTxnFinish,
                             BatchCommand.Builder::setTxnFinish,
                             BatchResponse::getTxnFinish,
-                            BatchResponse.Builder::setTxnFinish));
+                            BatchResponse.Builder::setTxnFinish);
 
     public static final KvMethod<TxnStatusRequest, TxnStatusResponse> TXN_STATUS =
-            unary(Kind.READ, FlareKvInternalGrpc.getTxnStatusMethod());
+            define(Kind.READ, FlareKvInternalGrpc.getTxnStatusMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> CAS_DELETE_RANGE =
-            unary(Kind.WRITE, FlareKvGrpc.getCasDeleteRangeMethod());
+            define(Kind.WRITE, FlareKvGrpc.getCasDeleteRangeMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<CountRequest, CountResponse> CAS_COUNT =
-            unary(Kind.READ, FlareKvGrpc.getCasCountMethod());
+            define(Kind.READ, FlareKvGrpc.getCasCountMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<SnapshotOpenRequest, SnapshotOpenResponse> SNAPSHOT_OPEN =
-            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotOpenMethod());
+            define(Kind.REPEATABLE, FlareKvGrpc.getSnapshotOpenMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RENEW =
-            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotRenewMethod());
+            define(Kind.REPEATABLE, FlareKvGrpc.getSnapshotRenewMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RELEASE =
-            unary(Kind.REPEATABLE, FlareKvGrpc.getSnapshotReleaseMethod());
+            define(Kind.REPEATABLE, FlareKvGrpc.getSnapshotReleaseMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<SnapshotStepRequest, SnapshotStepResponse> SNAPSHOT_STEP =
-            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getSnapshotStepMethod());
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getSnapshotStepMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<GetRestoreStateRequest, GetRestoreStateResponse>
-            GET_RESTORE_STATE = unary(Kind.READ, FlareKvInternalGrpc.getGetRestoreStateMethod());
+            GET_RESTORE_STATE =
+                    define(Kind.READ, FlareKvInternalGrpc.getGetRestoreStateMethod())
+                            .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                            .error(
+                                    r -> r.getRegionError(),
+                                    (r, v) -> r.toBuilder().setRegionError(v))
+                            .unary();
 
     public static final KvMethod<ExportExtensionsRequest, ExportExtensionsResponse>
-            EXPORT_EXTENSIONS = unary(Kind.READ, FlareKvInternalGrpc.getExportExtensionsMethod());
+            EXPORT_EXTENSIONS =
+                    define(Kind.READ, FlareKvInternalGrpc.getExportExtensionsMethod())
+                            .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                            .error(
+                                    r -> r.getRegionError(),
+                                    (r, v) -> r.toBuilder().setRegionError(v))
+                            .unary();
 
     public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
-            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getRestoreRegionMethod());
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getRestoreRegionMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
-            unary(Kind.WRITE, FlareKvGrpc.getLeaseGrantMethod());
+            define(Kind.WRITE, FlareKvGrpc.getLeaseGrantMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LEASE_KEEP_ALIVE =
-            unary(Kind.REPEATABLE, FlareKvGrpc.getLeaseKeepAliveMethod());
+            define(Kind.REPEATABLE, FlareKvGrpc.getLeaseKeepAliveMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseRevokeRequest, LeaseRevokeResponse> LEASE_REVOKE =
-            unary(Kind.WRITE, FlareKvGrpc.getLeaseRevokeMethod());
+            define(Kind.WRITE, FlareKvGrpc.getLeaseRevokeMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseGetRequest, LeaseGetResponse> LEASE_GET =
-            unary(Kind.READ, FlareKvGrpc.getLeaseGetMethod());
+            define(Kind.READ, FlareKvGrpc.getLeaseGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseListRequest, LeaseListResponse> LEASE_LIST =
-            unary(Kind.READ, FlareKvGrpc.getLeaseListMethod());
+            define(Kind.READ, FlareKvGrpc.getLeaseListMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseKeysRequest, LeaseKeysResponse> LEASE_KEYS =
-            unary(Kind.READ, FlareKvGrpc.getLeaseKeysMethod());
+            define(Kind.READ, FlareKvGrpc.getLeaseKeysMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
-            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseReleaseMethod());
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseReleaseMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                    .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
+
     public static final KvMethod<LeaseAddRangesRequest, LeaseAddRangesResponse> LEASE_ADD_RANGES =
-            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseAddRangesMethod());
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseAddRangesMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
+
     public static final KvMethod<LeaseDeleteKeysRequest, LeaseDeleteKeysResponse>
             LEASE_DELETE_KEYS =
-                    unary(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseDeleteKeysMethod());
+                    define(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseDeleteKeysMethod())
+                            .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                            .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
+                            .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
+                            .error(
+                                    r -> r.getRegionError(),
+                                    (r, v) -> r.toBuilder().setRegionError(v))
+                            .unary();
 
     public static final KvMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
-            unary(Kind.RESOLVE, FlareKvGrpc.getResolveWriteMethod());
+            define(Kind.RESOLVE, FlareKvGrpc.getResolveWriteMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_GET =
-            batched(
-                    Kind.READ,
-                    FlareKvInternalGrpc.getExtensionGetMethod(),
-                    ExtensionRequest::getContext,
-                    ExtensionResponse::hasRegionError,
-                    ExtensionResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.READ, FlareKvInternalGrpc.getExtensionGetMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.EXTENSION_GET,
                             BatchCommand::getExtensionGet,
                             BatchCommand.Builder::setExtensionGet,
                             BatchResponse::getExtensionGet,
-                            BatchResponse.Builder::setExtensionGet));
+                            BatchResponse.Builder::setExtensionGet);
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_SCAN =
-            unary(Kind.READ, FlareKvInternalGrpc.getExtensionScanMethod());
+            define(Kind.READ, FlareKvInternalGrpc.getExtensionScanMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_WRITE =
-            batched(
-                    Kind.WRITE,
-                    FlareKvInternalGrpc.getExtensionWriteMethod(),
-                    ExtensionRequest::getContext,
-                    ExtensionResponse::hasRegionError,
-                    ExtensionResponse::getRegionError,
-                    new Batching<>(
+            define(Kind.WRITE, FlareKvInternalGrpc.getExtensionWriteMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .batched(
                             RequestCase.EXTENSION_WRITE,
                             BatchCommand::getExtensionWrite,
                             BatchCommand.Builder::setExtensionWrite,
                             BatchResponse::getExtensionWrite,
-                            BatchResponse.Builder::setExtensionWrite));
+                            BatchResponse.Builder::setExtensionWrite);
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_RENEW =
-            unary(Kind.REPEATABLE, FlareKvInternalGrpc.getExtensionRenewMethod());
+            define(Kind.REPEATABLE, FlareKvInternalGrpc.getExtensionRenewMethod())
+                    .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
+                    .key(q -> q.getKey())
+                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .unary();
 
     /** The effect of a method, which determines when a client may retry it. */
     public enum Kind {
@@ -381,48 +511,123 @@ public final class KvMethod<Q, R> {
         }
     }
 
+    /** Reads a field of a message, or copies the message with another value. */
+    private record Field<M, V>(Function<M, V> getter, BiFunction<M, V, Message.Builder> setter) {
+        @SuppressWarnings("unchecked") // the builder comes from the message
+        M with(M message, V value) {
+            return (M) setter.apply(message, value).build();
+        }
+    }
+
+    /** Collects the accessors of one constant. */
+    private static final class Definition<Q, R> {
+        private final Kind kind;
+        private final MethodDescriptor<Q, R> descriptor;
+        private @Nullable Field<Q, RegionContext> context;
+        private @Nullable Field<Q, RequestId> requestId;
+        private @Nullable Function<Q, ByteString> key;
+        private @Nullable Field<Q, ByteString> startKey;
+        private @Nullable Field<Q, ByteString> endKey;
+        private @Nullable Field<R, RegionError> regionError;
+
+        Definition(Kind kind, MethodDescriptor<Q, R> descriptor) {
+            this.kind = kind;
+            this.descriptor = descriptor;
+        }
+
+        Definition<Q, R> context(
+                Function<Q, RegionContext> get, BiFunction<Q, RegionContext, Message.Builder> set) {
+            context = new Field<>(get, set);
+            return this;
+        }
+
+        Definition<Q, R> requestId(
+                Function<Q, RequestId> get, BiFunction<Q, RequestId, Message.Builder> set) {
+            requestId = new Field<>(get, set);
+            return this;
+        }
+
+        Definition<Q, R> key(Function<Q, ByteString> get) {
+            key = get;
+            return this;
+        }
+
+        Definition<Q, R> startKey(
+                Function<Q, ByteString> get, BiFunction<Q, ByteString, Message.Builder> set) {
+            startKey = new Field<>(get, set);
+            return key(get);
+        }
+
+        Definition<Q, R> endKey(
+                Function<Q, ByteString> get, BiFunction<Q, ByteString, Message.Builder> set) {
+            endKey = new Field<>(get, set);
+            return this;
+        }
+
+        Definition<Q, R> error(
+                Function<R, RegionError> get, BiFunction<R, RegionError, Message.Builder> set) {
+            regionError = new Field<>(get, set);
+            return this;
+        }
+
+        /** Ends the definition of a method that is only available as a unary RPC. */
+        KvMethod<Q, R> unary() {
+            return new KvMethod<>(this, null);
+        }
+
+        /** Ends the definition of a method that the batch stream can also carry. */
+        KvMethod<Q, R> batched(
+                RequestCase requestCase,
+                Function<BatchCommand, Q> getRequest,
+                BiConsumer<BatchCommand.Builder, Q> setRequest,
+                Function<BatchResponse, R> getResponse,
+                BiConsumer<BatchResponse.Builder, R> setResponse) {
+            var method =
+                    new KvMethod<>(
+                            this,
+                            new Batching<>(
+                                    requestCase, getRequest, setRequest, getResponse, setResponse));
+            BATCHED.put(requestCase, method);
+            return method;
+        }
+    }
+
     private final int ordinal;
     private final Kind kind;
     private final MethodDescriptor<Q, R> descriptor;
     private final String name;
-    private final Function<Q, RegionContext> getContext;
-    private final Function<R, @Nullable RegionError> getRegionError;
+    private final Field<Q, RegionContext> context;
+    private final @Nullable Field<Q, RequestId> requestId;
+    private final @Nullable Function<Q, ByteString> key;
+    private final @Nullable Field<Q, ByteString> startKey;
+    private final @Nullable Field<Q, ByteString> endKey;
+    private final Field<R, RegionError> regionError;
     private final @Nullable Batching<Q, R> batching;
 
-    private KvMethod(
-            Kind kind,
-            MethodDescriptor<Q, R> descriptor,
-            Function<Q, RegionContext> getContext,
-            Function<R, @Nullable RegionError> getRegionError,
-            @Nullable Batching<Q, R> batching) {
+    private KvMethod(Definition<Q, R> definition, @Nullable Batching<Q, R> batching) {
         this.ordinal = ALL.size();
-        this.kind = kind;
-        this.descriptor = descriptor;
+        this.kind = definition.kind;
+        this.descriptor = definition.descriptor;
         this.name = Objects.requireNonNull(descriptor.getBareMethodName());
-        this.getContext = getContext;
-        this.getRegionError = getRegionError;
+        this.context = required(definition.context, "context");
+        this.requestId = definition.requestId;
+        this.key = definition.key;
+        this.startKey = definition.startKey;
+        this.endKey = definition.endKey;
+        this.regionError = required(definition.regionError, "error");
         this.batching = batching;
         ALL.add(this);
     }
 
-    private static <Q, R> KvMethod<Q, R> unary(Kind kind, MethodDescriptor<Q, R> descriptor) {
-        return new KvMethod<>(
-                kind, descriptor, MessageFields::context, MessageFields::regionError, null);
+    private static <Q, R> Definition<Q, R> define(Kind kind, MethodDescriptor<Q, R> descriptor) {
+        return new Definition<>(kind, descriptor);
     }
 
-    /** A request on the batch stream costs so little that it uses the generated accessors. */
-    private static <Q, R> KvMethod<Q, R> batched(
-            Kind kind,
-            MethodDescriptor<Q, R> descriptor,
-            Function<Q, RegionContext> getContext,
-            Predicate<R> hasRegionError,
-            Function<R, RegionError> getRegionError,
-            Batching<Q, R> batching) {
-        Function<R, @Nullable RegionError> findError =
-                response -> hasRegionError.test(response) ? getRegionError.apply(response) : null;
-        var method = new KvMethod<Q, R>(kind, descriptor, getContext, findError, batching);
-        BATCHED.put(batching.requestCase, method);
-        return method;
+    private <T> T required(@Nullable T accessor, String field) {
+        if (accessor == null) {
+            throw new IllegalStateException("the KvMethod %s defines no %s".formatted(name, field));
+        }
+        return accessor;
     }
 
     /** Returns all methods, ordered by {@link #ordinal()}. */
@@ -474,21 +679,54 @@ public final class KvMethod<Q, R> {
     }
 
     public RegionContext context(Q request) {
-        return getContext.apply(request);
+        return context.getter().apply(request);
+    }
+
+    public Q withContext(Q request, RegionContext value) {
+        return context.with(request, value);
+    }
+
+    /** Returns the ID of a {@link Kind#WRITE}, which is empty if it has none. */
+    public RequestId requestId(Q write) {
+        return required(requestId, "requestId").getter().apply(write);
+    }
+
+    public Q withRequestId(Q write, RequestId value) {
+        return required(requestId, "requestId").with(write, value);
+    }
+
+    /** Returns the key of a request that has one, or the start of its range. */
+    public ByteString key(Q request) {
+        return required(key, "key").apply(request);
+    }
+
+    /** Returns the end of the range of a request that has one. */
+    public ByteString endKey(Q request) {
+        return required(endKey, "endKey").getter().apply(request);
+    }
+
+    public Q withRange(Q request, ByteString start, ByteString end) {
+        return required(endKey, "endKey")
+                .with(required(startKey, "startKey").with(request, start), end);
     }
 
     /** Returns the region error of a response, or null if the response contains a result. */
     public @Nullable RegionError regionError(R response) {
-        return getRegionError.apply(response);
+        return unlessEmpty(regionError.getter().apply(response));
+    }
+
+    /** Returns null for the value of a field {@code region_error} that is not set. */
+    public static @Nullable RegionError unlessEmpty(RegionError error) {
+        return error.equals(RegionError.getDefaultInstance()) ? null : error;
     }
 
     /** Creates a response that contains only a region error. */
     public R errorResponse(RegionError error) {
-        return MessageFields.with(emptyResponse(), "region_error", error);
+        return regionError.with(emptyResponse(), error);
     }
 
     public R emptyResponse() {
-        return MessageFields.empty(descriptor.getResponseMarshaller());
+        return EmptyMessages.responseOf(descriptor);
     }
 
     @Override

@@ -24,7 +24,7 @@ import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
 import io.flaredb.proto.auth.Token;
 import io.flaredb.proto.auth.User;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.EmptyMessages;
 import io.grpc.MethodDescriptor;
 import java.util.List;
 import java.util.Map;
@@ -134,7 +134,7 @@ public final class PolicyAdmin {
      * @throws IllegalArgumentException if this method's request lacks it
      */
     public static <Q> ToLongFunction<Q> longField(MethodDescriptor<Q, ?> method, String name) {
-        var prototype = (Message) MessageFields.empty(method.getRequestMarshaller());
+        var prototype = (Message) EmptyMessages.requestOf(method);
         FieldDescriptor field = prototype.getDescriptorForType().findFieldByName(name);
         if (field == null || field.getJavaType() != FieldDescriptor.JavaType.LONG) {
             throw new IllegalArgumentException(

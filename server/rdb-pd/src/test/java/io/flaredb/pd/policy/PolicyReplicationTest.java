@@ -9,7 +9,6 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.CreateRoleRequest;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
-import io.flaredb.proto.kv.MessageFields;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -52,7 +51,10 @@ class PolicyReplicationTest {
     }
 
     private static AccessPolicy change(ThreeMembers members, Message request) {
-        long requestId = MessageFields.get(request, "request_id", Long.class);
+        long requestId =
+                (long)
+                        request.getField(
+                                request.getDescriptorForType().findFieldByName("request_id"));
         return ThreeMembers.eventually()
                 .until(
                         () ->

@@ -31,7 +31,6 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseStatus;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.server.cluster.ClusterClient.PageLimit;
@@ -157,7 +156,7 @@ public final class BackendClusterClient implements ClusterClient {
             Deadline deadline) {
         boolean needsId =
                 method.kind() == KvMethod.Kind.WRITE
-                        && MessageFields.requestId(request).equals(RequestId.getDefaultInstance());
+                        && method.requestId(request).equals(RequestId.getDefaultInstance());
         RequestTicket ticket =
                 needsId
                         ? localSessions.getUnchecked(user.getOnBehalfOf()).next(attempt.regionId())
@@ -189,8 +188,7 @@ public final class BackendClusterClient implements ClusterClient {
                         detached(() ->
                                         local.execute(
                                                 method,
-                                                MessageFields.withContext(
-                                                        request, region.context())))
+                                                method.withContext(request, region.context())))
                                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS));
     }
 
@@ -219,7 +217,7 @@ public final class BackendClusterClient implements ClusterClient {
             case READ ->
                     method.context(request).getStaleRead() ? backend.kv().stale() : backend.kv();
             case WRITE -> {
-                RequestId id = MessageFields.requestId(request);
+                RequestId id = method.requestId(request);
                 yield id.equals(RequestId.getDefaultInstance())
                         ? writers.getUnchecked(user.getOnBehalfOf())
                         : backend.kv(id);

@@ -5,7 +5,6 @@ import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.operation.BatchReader;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -14,6 +13,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
 
 /**
  * Collects the response to a batch get from several regions: the entries of the longest prefix of
@@ -39,8 +39,12 @@ final class BatchGetPage<E extends MessageLite> {
         this.allowance = allowance;
     }
 
-    /** Reads the page. It covers at least the first key. */
-    <R> CompletableFuture<R> read(R emptyResponse) {
+    /**
+     * Reads the page. It covers at least the first key.
+     *
+     * @param response receives the entries, and the number of keys that were read
+     */
+    <R> CompletableFuture<R> read(BiFunction<List<E>, Integer, R> response) {
         long sizeBytes = dropKeysThatDoNotFit();
         List<Bytes> pending = keys.stream().filter(key -> !done.contains(key)).distinct().toList();
         if (!pending.isEmpty() && (done.isEmpty() || allowance.tryContinue(sizeBytes))) {
@@ -48,14 +52,12 @@ final class BatchGetPage<E extends MessageLite> {
                     .thenCompose(part -> {
                         done.addAll(part.keysDone());
                         found.putAll(part.found());
-                        return read(emptyResponse);
+                        return read(response);
                     });
         }
         List<Bytes> keysDone = keys.stream().takeWhile(done::contains).toList();
         List<E> entries = keysDone.stream().map(found::get).filter(Objects::nonNull).toList();
-        R response = MessageFields.with(emptyResponse, "entries", entries);
-        return CompletableFuture.completedFuture(
-                MessageFields.with(response, "keys_done", keysDone.size()));
+        return CompletableFuture.completedFuture(response.apply(entries, keysDone.size()));
     }
 
     /** Returns the size of the entries that remain. */

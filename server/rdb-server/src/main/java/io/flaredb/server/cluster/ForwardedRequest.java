@@ -37,7 +37,6 @@ import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.DeleteRangeResponse;
-import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
@@ -46,9 +45,9 @@ import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseListRequest;
+import io.flaredb.proto.kv.LeaseListResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
@@ -57,18 +56,15 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
-import io.flaredb.proto.kv.SnapshotOpenRequest;
-import io.flaredb.proto.kv.SnapshotUpdateRequest;
-import io.flaredb.proto.kv.VersionedEntry;
 import io.flaredb.server.cluster.ClusterClient.PageLimit;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.ToLongFunction;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Executes one validated request with the Java client's operations, and builds the response that a
@@ -99,26 +95,33 @@ final class ForwardedRequest {
     private <Q, R> CompletableFuture<?> dispatch(KvMethod<Q, R> method, Q request) {
         LeaseRequests leases = new LeaseRequests(kv, deadline);
         return switch (request) {
-            case RawScanRequest scan ->
-                    scan(KvMethod.RAW_SCAN, scan, RawScanResponse::getEntriesList);
-            case CasScanRequest scan ->
-                    scan(KvMethod.CAS_SCAN, scan, CasScanResponse::getEntriesList);
+            case RawScanRequest scan -> rawScan(scan);
+            case CasScanRequest scan -> casScan(scan);
             case CountRequest _ ->
-                    count((KvMethod<CountRequest, CountResponse>) method, rangeOf(request), 0);
+                    count(
+                            (KvMethod<CountRequest, CountResponse>) method,
+                            rangeOf(method, request),
+                            0);
             case RawBatchGetRequest get ->
-                    batchGet(
-                            KvMethod.RAW_BATCH_GET,
-                            get.getKeysList(),
-                            RawBatchGetResponse::getEntriesList,
-                            KeyValue::getKey);
+                    new BatchGetPage<>(
+                                    toKeys(get.getKeysList()),
+                                    BatchReader.ofRawKeys(kv, deadline),
+                                    allowance)
+                            .read((entries, done) ->
+                                    RawBatchGetResponse.newBuilder()
+                                            .addAllEntries(entries)
+                                            .setKeysDone(done)
+                                            .build());
             case CasBatchGetRequest get ->
-                    batchGet(
-                            KvMethod.CAS_BATCH_GET,
-                            get.getKeysList(),
-                            get.getKeysOnly()
-                                    ? ForwardedRequest::withoutValues
-                                    : CasBatchGetResponse::getEntriesList,
-                            VersionedEntry::getKey);
+                    new BatchGetPage<>(
+                                    toKeys(get.getKeysList()),
+                                    BatchReader.ofCasKeys(kv, get.getKeysOnly(), deadline),
+                                    allowance)
+                            .read((entries, done) ->
+                                    CasBatchGetResponse.newBuilder()
+                                            .addAllEntries(entries)
+                                            .setKeysDone(done)
+                                            .build());
             case RawBatchPutRequest put -> {
                 var entries = put.getEntriesList().stream().map(KvMessageMapper::toEntry).toList();
                 yield emptyAfter(new BatchWriter(kv, deadline).putAll(entries), method);
@@ -131,7 +134,8 @@ final class ForwardedRequest {
             case DeleteRangeRequest _ -> {
                 var delete = (KvMethod<DeleteRangeRequest, DeleteRangeResponse>) method;
                 yield emptyAfter(
-                        new RangeDeleter(kv, delete, deadline).delete(rangeOf(request)), method);
+                        new RangeDeleter(kv, delete, deadline).delete(rangeOf(method, request)),
+                        method);
             }
             case LeaseGrantRequest grant -> leases.grant(idPrefix(grant), grant.getTtlMs());
             case LeaseKeepAliveRequest keepAlive ->
@@ -144,13 +148,11 @@ final class ForwardedRequest {
                     leases.get(toKeys(get.getLeaseIdsList()), get.getWithKeyRanges())
                             .thenApply(found ->
                                     LeaseGetResponse.newBuilder().addAllLeases(found).build());
-            case LeaseListRequest list ->
-                    leases.listPage(list.hasOwner() ? list.getOwner() : null, rangeOf(request))
-                            .thenApply(page -> toResponse(method, "leases", page, false));
+            case LeaseListRequest list -> leaseList(list);
             case LeaseKeysRequest keys -> leaseKeys(keys);
             case LeaseReleaseRequest release ->
                     emptyAfter(
-                            leases.release(toBytes(release.getLeaseId()), rangeOf(request)),
+                            leases.release(toBytes(release.getLeaseId()), rangeOf(method, request)),
                             method);
             case ResolveWriteRequest resolve -> resolve(resolve);
             default -> sendByKey(kv, method, request, deadline);
@@ -176,13 +178,10 @@ final class ForwardedRequest {
         return LockLeaseIds.prefixOf(hash.asBytes(), /* isForLock= */ false);
     }
 
-    private static Bytes keyOf(Object request) {
-        if (request instanceof CommitRequest commit) {
-            return KvMessageMapper.anchorOf(commit);
-        }
-        return request instanceof SnapshotOpenRequest || request instanceof SnapshotUpdateRequest
-                ? rangeOf(request).startInclusive()
-                : toBytes(MessageFields.get(request, "key", ByteString.class));
+    private static <Q> Bytes keyOf(KvMethod<Q, ?> method, Q request) {
+        return request instanceof CommitRequest commit
+                ? KvMessageMapper.anchorOf(commit)
+                : toBytes(method.key(request));
     }
 
     /** Sends a whole request to the region that contains its key. */
@@ -194,8 +193,8 @@ final class ForwardedRequest {
                             "only an embedded store converts a late result");
                 };
         return method.kind() == KvMethod.Kind.WRITE
-                ? kv.write(method, List.of(keyOf(request)), request, noOutcome, deadline)
-                : kv.read(method, keyOf(request), request, deadline);
+                ? kv.write(method, List.of(keyOf(method, request)), request, noOutcome, deadline)
+                : kv.read(method, keyOf(method, request), request, deadline);
     }
 
     private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {
@@ -236,19 +235,42 @@ final class ForwardedRequest {
                 : cause;
     }
 
-    private <Q, R, E extends MessageLite> CompletableFuture<R> scan(
-            KvMethod<Q, R> method, Q request, Function<R, List<E>> entries) {
-        int limit = MessageFields.get(request, "limit", Integer.class);
-        boolean reverse = MessageFields.get(request, "reverse", Boolean.class);
-        var reader = ScanPager.scan(kv, method, request, entries);
+    private CompletableFuture<RawScanResponse> rawScan(RawScanRequest request) {
+        var reader = ScanPager.scan(kv, request, RawScanResponse::getEntriesList);
+        return scan(reader, rangeOf(KvMethod.RAW_SCAN, request), request.getLimit())
+                .thenApply(page -> {
+                    var response = RawScanResponse.newBuilder().addAllEntries(page.entries());
+                    resumeKeyOf(page, request.getReverse()).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
+    }
+
+    private CompletableFuture<CasScanResponse> casScan(CasScanRequest request) {
+        var reader = ScanPager.scan(kv, request, CasScanResponse::getEntriesList);
+        return scan(reader, rangeOf(KvMethod.CAS_SCAN, request), request.getLimit())
+                .thenApply(page -> {
+                    var response = CasScanResponse.newBuilder().addAllEntries(page.entries());
+                    resumeKeyOf(page, request.getReverse()).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
+    }
+
+    private <E extends MessageLite> CompletableFuture<Page<E>> scan(
+            ScanPager.PageReader<E> reader, KeyRange range, int limit) {
         return fillPage(
-                        reader,
-                        entry -> computeMessageSize(1, entry),
-                        rangeOf(request),
-                        limit,
-                        new ArrayList<>(),
-                        0)
-                .thenApply(page -> toResponse(method, "entries", page, reverse));
+                reader, entry -> computeMessageSize(1, entry), range, limit, new ArrayList<>(), 0);
+    }
+
+    private CompletableFuture<LeaseListResponse> leaseList(LeaseListRequest request) {
+        return new LeaseRequests(kv, deadline)
+                .listPage(
+                        request.hasOwner() ? request.getOwner() : null,
+                        rangeOf(KvMethod.LEASE_LIST, request))
+                .thenApply(page -> {
+                    var response = LeaseListResponse.newBuilder().addAllLeases(page.entries());
+                    resumeKeyOf(page, false).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
     }
 
     private CompletableFuture<LeaseKeysResponse> leaseKeys(LeaseKeysRequest request) {
@@ -258,11 +280,15 @@ final class ForwardedRequest {
         return fillPage(
                         reader,
                         key -> computeBytesSize(1, key),
-                        rangeOf(request),
+                        rangeOf(KvMethod.LEASE_KEYS, request),
                         Integer.MAX_VALUE,
                         new ArrayList<>(),
                         0)
-                .thenApply(page -> toResponse(KvMethod.LEASE_KEYS, "keys", page, false));
+                .thenApply(page -> {
+                    var response = LeaseKeysResponse.newBuilder().addAllKeys(page.entries());
+                    resumeKeyOf(page, false).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
     }
 
     /**
@@ -304,48 +330,22 @@ final class ForwardedRequest {
                     if (remaining != null && allowance.tryContinue(0)) {
                         return count(method, remaining, total);
                     }
-                    var response = CountResponse.newBuilder().setCount(total).build();
-                    return CompletableFuture.completedFuture(
-                            withResumeKey(response, remaining, false));
+                    var response = CountResponse.newBuilder().setCount(total);
+                    resumeKeyOf(page, false).ifPresent(response::setResumeKey);
+                    return CompletableFuture.completedFuture(response.build());
                 });
-    }
-
-    private <Q, R, E extends MessageLite> CompletableFuture<R> batchGet(
-            KvMethod<Q, R> method,
-            List<ByteString> keys,
-            Function<R, List<E>> entries,
-            Function<E, ByteString> keyOf) {
-        var reader = BatchReader.ofBatchGet(kv, method, entries, keyOf, deadline);
-        return new BatchGetPage<>(toKeys(keys), reader, allowance).read(method.emptyResponse());
-    }
-
-    private static List<VersionedEntry> withoutValues(CasBatchGetResponse response) {
-        return response.getEntriesList().stream()
-                .map(entry -> entry.toBuilder().clearValue().build())
-                .toList();
     }
 
     private static List<Bytes> toKeys(List<ByteString> keys) {
         return keys.stream().map(KvMessageMapper::toBytes).toList();
     }
 
-    private static KeyRange rangeOf(Object request) {
-        return KvMessageMapper.toRange(
-                MessageFields.get(request, "start_key", ByteString.class),
-                MessageFields.get(request, "end_key", ByteString.class));
+    private static <Q> KeyRange rangeOf(KvMethod<Q, ?> method, Q request) {
+        return KvMessageMapper.toRange(method.key(request), method.endKey(request));
     }
 
-    private static <R> R toResponse(
-            KvMethod<?, R> method, String entriesField, Page<?> page, boolean reverse) {
-        R response = MessageFields.with(method.emptyResponse(), entriesField, page.entries());
-        return withResumeKey(response, page.remaining(), reverse);
-    }
-
-    private static <R> R withResumeKey(R response, @Nullable KeyRange remaining, boolean reverse) {
-        if (remaining == null) {
-            return response;
-        }
-        Bytes key = reverse ? remaining.endExclusive() : remaining.startInclusive();
-        return MessageFields.with(response, "resume_key", toProto(key));
+    private static Optional<ByteString> resumeKeyOf(Page<?> page, boolean reverse) {
+        return Optional.ofNullable(page.remaining())
+                .map(rest -> toProto(reverse ? rest.endExclusive() : rest.startInclusive()));
     }
 }

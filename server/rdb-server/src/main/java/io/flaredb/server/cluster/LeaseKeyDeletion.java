@@ -145,6 +145,7 @@ public final class LeaseKeyDeletion {
         Function<RegionRef, LeaseDeleteKeysRequest> request =
                 region ->
                         KvMessageMapper.withRange(
+                                KvMethod.LEASE_DELETE_KEYS,
                                 LeaseDeleteKeysRequest.newBuilder()
                                         .setContext(region.context())
                                         .addAllLeaseIds(

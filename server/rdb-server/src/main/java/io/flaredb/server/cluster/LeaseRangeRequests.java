@@ -87,7 +87,9 @@ public final class LeaseRangeRequests {
         var message = LeaseKeyRanges.newBuilder();
         ranges.forEach(range ->
                 message.addRanges(
-                        KvMessageMapper.withRange(ScannedRange.getDefaultInstance(), range)));
+                        ScannedRange.newBuilder()
+                                .setStartKey(KvMessageMapper.toProto(range.startInclusive()))
+                                .setEndKey(KvMessageMapper.toProto(range.endExclusive()))));
         return message.build();
     }
 }

@@ -10,7 +10,6 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;
@@ -118,8 +117,7 @@ final class LocalFirstRequest<Q, R> {
                         network.apply(
                                 ticket == null || rejected
                                         ? request
-                                        : MessageFields.withRequestId(
-                                                request, idOfAllParts(ticket))))
+                                        : method.withRequestId(request, idOfAllParts(ticket))))
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         succeed(response);

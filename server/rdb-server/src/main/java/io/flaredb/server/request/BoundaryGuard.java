@@ -3,7 +3,6 @@ package io.flaredb.server.request;
 import static io.flaredb.rpc.bytes.ByteStrings.toBytes;
 import static io.flaredb.rpc.bytes.ByteStrings.toProto;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
@@ -19,7 +18,6 @@ import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -77,7 +75,7 @@ final class BoundaryGuard {
      *     granted a key in it
      * @throws RequestDeniedException if the request has no meaning without such a key
      */
-    <Q> Plan<Q> plan(String method, Q request, RegionContext target, KeyScope scope) {
+    <Q> Plan<Q> plan(KvMethod<Q, ?> method, Q request, RegionContext target, KeyScope scope) {
         List<Bytes> keys = routingKeys(request, scope);
         if (KvMethod.isInGap(target)) {
             rejectIfVisible(keys.isEmpty() ? scope.firstKey() : keys.getFirst());
@@ -95,17 +93,20 @@ final class BoundaryGuard {
             for (Bytes key : hidden) {
                 if (!privileges.allows(KeyAccess.WRITE, key)) {
                     throw authorizer.forbid(
-                            method, sender, "needs a permission for the key %s".formatted(key));
+                            method.logName(request),
+                            sender,
+                            "needs a permission for the key %s".formatted(key));
                 }
             }
         }
         Path path = hidden.isEmpty() ? direct : Path.FORWARDED;
         Q coarse =
                 switch (request) {
-                    case SnapshotOpenRequest _, SnapshotUpdateRequest _ -> withWiderRange(request);
+                    case SnapshotOpenRequest _, SnapshotUpdateRequest _ ->
+                            withWiderRange(method, request);
                     case LeaseKeysRequest _, LeaseReleaseRequest _ when path == Path.FORWARDED ->
-                            withWiderRange(request);
-                    default -> isEmptyRange(scope) ? withWiderRange(request) : request;
+                            withWiderRange(method, request);
+                    default -> isEmptyRange(scope) ? withWiderRange(method, request) : request;
                 };
         if (!coarse.equals(request)) {
             return new Plan<>(Path.FORWARDED, coarse);
@@ -183,16 +184,11 @@ final class BoundaryGuard {
         return !leaseIds.stream().allMatch(AlignedLeaseIds::isAligned);
     }
 
-    private <Q> Q withWiderRange(Q request) {
+    private <Q> Q withWiderRange(KvMethod<Q, ?> method, Q request) {
         KeyRange range =
-                mask().widen(
-                                KvRequestValidator.range(
-                                        MessageFields.get(request, "start_key", ByteString.class),
-                                        MessageFields.get(request, "end_key", ByteString.class)));
-        return MessageFields.with(
-                MessageFields.with(request, "start_key", toProto(range.startInclusive())),
-                "end_key",
-                toProto(range.endExclusive()));
+                mask().widen(KvRequestValidator.range(method.key(request), method.endKey(request)));
+        return method.withRange(
+                request, toProto(range.startInclusive()), toProto(range.endExclusive()));
     }
 
     /** Returns the keys that select the region. The sender need not be able to read them. */
@@ -264,9 +260,10 @@ final class BoundaryGuard {
     }
 
     /** Removes the store and the region of a hidden key from the message of a timeout. */
-    RequestFailure maskForwarded(Object request, KeyScope scope, RequestFailure failure) {
+    <Q> RequestFailure maskForwarded(
+            KvMethod<Q, ?> method, Q request, KeyScope scope, RequestFailure failure) {
         boolean hasHiddenKey =
-                KvMethod.isInGap(MessageFields.context(request))
+                KvMethod.isInGap(method.context(request))
                         || !routingKeys(request, scope).stream().allMatch(mask()::isVisible);
         return hasHiddenKey && failure.code() == RequestFailure.Code.UNAVAILABLE
                 ? new RequestFailure(

@@ -7,7 +7,6 @@ import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
@@ -186,7 +185,7 @@ public final class KvHandler {
             operation =
                     authorizer.authorize(
                             logName, caller, operations.prepare(method, request, caller));
-            plan = guard.plan(logName, request, target, operation.scope());
+            plan = guard.plan(method, request, target, operation.scope());
             if (!plan.request().equals(request)) {
                 operation =
                         authorizer.authorize(
@@ -212,11 +211,11 @@ public final class KvHandler {
         } else if (plan.path() != BoundaryGuard.Path.IN_REGION) {
             Q forwarded =
                     needsFingerprint
-                            ? MessageFields.withRequestId(plan.request(), operation.id())
+                            ? method.withRequestId(plan.request(), operation.id())
                             : plan.request();
             forward(
                     method,
-                    new BoundaryGuard.Plan<>(plan.path(), intoGap(forwarded, target)),
+                    new BoundaryGuard.Plan<>(plan.path(), intoGap(method, forwarded, target)),
                     operation,
                     inFlight,
                     guard);
@@ -225,10 +224,10 @@ public final class KvHandler {
         }
     }
 
-    private static <Q> Q intoGap(Q request, RegionContext target) {
+    private static <Q> Q intoGap(KvMethod<Q, ?> method, Q request, RegionContext target) {
         return target.getRegionId() == 0
                 ? request
-                : MessageFields.withContext(
+                : method.withContext(
                         request,
                         target.toBuilder()
                                 .clearRegionId()
@@ -377,7 +376,8 @@ public final class KvHandler {
                                         RegionErrors.sessionExpired(expired.minSessionStartMs()));
                             } else {
                                 inFlight.fail(
-                                        guard.maskForwarded(request, operation.scope(), failure));
+                                        guard.maskForwarded(
+                                                method, request, operation.scope(), failure));
                             }
                         });
         if (isScreened) {

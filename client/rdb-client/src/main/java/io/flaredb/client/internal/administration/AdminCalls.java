@@ -10,11 +10,11 @@ import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.PolicyChangeResponse;
-import io.flaredb.proto.kv.MessageFields;
 import io.grpc.MethodDescriptor;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
+import java.util.function.LongFunction;
 
 /**
  * Runs administrative operations, each with the client's timeout, and waits for them. An operation
@@ -62,21 +62,21 @@ public final class AdminCalls {
                 "this operation requires a cluster; an embedded store has one replica per region");
     }
 
-    /** Calls {@link Backend#queryPd} for an RPC that has no arguments. */
-    public <Q, R> R queryPd(MethodDescriptor<Q, R> method) {
-        Q request = MessageFields.empty(method.getRequestMarshaller());
+    /** See {@link Backend#queryPd}. */
+    public <Q, R> R queryPd(MethodDescriptor<Q, R> method, LongFunction<Q> request) {
         return read((_, deadline) -> backend.queryPd(method, request, deadline));
     }
 
     /** See {@link Backend#changePd}. */
     @CanIgnoreReturnValue
-    public <Q, R> R changePd(MethodDescriptor<Q, R> method, Q request, String unknownOutcome) {
+    public <Q, R> R changePd(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, String unknownOutcome) {
         return change((_, deadline) -> backend.changePd(method, request, unknownOutcome, deadline));
     }
 
     /** Changes users or roles. The request must have its request ID. */
     public <Q> PolicyChangeResponse changePolicy(
-            MethodDescriptor<Q, PolicyChangeResponse> method, Q request) {
+            MethodDescriptor<Q, PolicyChangeResponse> method, LongFunction<Q> request) {
         return changePd(method, request, "the users and roles may have been changed");
     }
 }

@@ -20,13 +20,14 @@ import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteRoleRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.GrantPermissionRequest;
 import io.flaredb.proto.auth.GrantRoleRequest;
 import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.RevokePermissionRequest;
 import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.auth.WhoAmIRequest;
 import io.grpc.MethodDescriptor;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -53,7 +54,8 @@ public final class AuthClient implements Auth {
 
     @Override
     public CallerInfo whoAmI() {
-        return AuthMapper.caller(calls.queryPd(AuthGrpc.getWhoAmIMethod()));
+        return AuthMapper.caller(
+                calls.queryPd(AuthGrpc.getWhoAmIMethod(), _ -> WhoAmIRequest.getDefaultInstance()));
     }
 
     @Override
@@ -81,10 +83,16 @@ public final class AuthClient implements Auth {
     @Override
     public PolicyChange createUser(String name, String... roles) {
         Objects.requireNonNull(name, "name");
-
+        List<String> granted = List.of(roles);
         return change(
                 AuthGrpc.getCreateUserMethod(),
-                CreateUserRequest.newBuilder().setUser(name).addAllRoles(List.of(roles)).build());
+                (cluster, requestId) ->
+                        CreateUserRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(name)
+                                .addAllRoles(granted)
+                                .build());
     }
 
     @Override
@@ -92,7 +100,12 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteUserMethod(),
-                DeleteUserRequest.newBuilder().setUser(name).build());
+                (cluster, requestId) ->
+                        DeleteUserRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(name)
+                                .build());
     }
 
     @Override
@@ -101,7 +114,13 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(role, "role");
         return change(
                 AuthGrpc.getGrantRoleMethod(),
-                GrantRoleRequest.newBuilder().setUser(user).setRole(role).build());
+                (cluster, requestId) ->
+                        GrantRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(user)
+                                .setRole(role)
+                                .build());
     }
 
     @Override
@@ -110,7 +129,13 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(role, "role");
         return change(
                 AuthGrpc.getRevokeRoleMethod(),
-                RevokeRoleRequest.newBuilder().setUser(user).setRole(role).build());
+                (cluster, requestId) ->
+                        RevokeRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(user)
+                                .setRole(role)
+                                .build());
     }
 
     @Override
@@ -118,7 +143,12 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getCreateRoleMethod(),
-                CreateRoleRequest.newBuilder().setRole(name).build());
+                (cluster, requestId) ->
+                        CreateRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(name)
+                                .build());
     }
 
     @Override
@@ -126,7 +156,12 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteRoleMethod(),
-                DeleteRoleRequest.newBuilder().setRole(name).build());
+                (cluster, requestId) ->
+                        DeleteRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(name)
+                                .build());
     }
 
     @Override
@@ -135,7 +170,13 @@ public final class AuthClient implements Auth {
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
                 AuthGrpc.getGrantPermissionMethod(),
-                GrantPermissionRequest.newBuilder().setRole(role).setGrant(grant).build());
+                (cluster, requestId) ->
+                        GrantPermissionRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(role)
+                                .setGrant(grant)
+                                .build());
     }
 
     @Override
@@ -144,7 +185,13 @@ public final class AuthClient implements Auth {
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
                 AuthGrpc.getRevokePermissionMethod(),
-                RevokePermissionRequest.newBuilder().setRole(role).setGrant(grant).build());
+                (cluster, requestId) ->
+                        RevokePermissionRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(role)
+                                .setGrant(grant)
+                                .build());
     }
 
     @Override
@@ -152,7 +199,12 @@ public final class AuthClient implements Auth {
         Objects.requireNonNull(id, "id");
         return change(
                 AuthGrpc.getRevokeTokenMethod(),
-                RevokeTokenRequest.newBuilder().setTokenId(withoutSecret(id)).build());
+                (cluster, requestId) ->
+                        RevokeTokenRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setTokenId(withoutSecret(id))
+                                .build());
     }
 
     @Override
@@ -189,19 +241,28 @@ public final class AuthClient implements Auth {
         var response =
                 calls.changePd(
                         AuthGrpc.getCreateTokenMethod(),
-                        request,
+                        cluster -> request.toBuilder().setClusterId(cluster).build(),
                         "a token may have been created, but its secret has been discarded");
         return new IssuedToken(token, AuthMapper.token(response.getToken()));
     }
 
     private AccessPolicy policy() {
-        return calls.queryPd(AuthGrpc.getGetPolicyMethod()).getPolicy();
+        return calls.queryPd(
+                        AuthGrpc.getGetPolicyMethod(),
+                        id -> GetPolicyRequest.newBuilder().setClusterId(id).build())
+                .getPolicy();
     }
 
-    private <Q> PolicyChange change(MethodDescriptor<Q, PolicyChangeResponse> method, Q request) {
-        Q identified = MessageFields.with(request, "request_id", newRequestId());
+    private interface PolicyRequest<Q> {
+        Q build(long clusterId, long requestId);
+    }
+
+    private <Q> PolicyChange change(
+            MethodDescriptor<Q, PolicyChangeResponse> method, PolicyRequest<Q> request) {
+        long requestId = newRequestId(); // the same in all attempts
         return new PolicyChange(
-                calls.changePolicy(method, identified).getUnconfirmedAddressesList());
+                calls.changePolicy(method, cluster -> request.build(cluster, requestId))
+                        .getUnconfirmedAddressesList());
     }
 
     private static <T> T find(String kind, String name, List<T> all, Function<T, String> nameOf) {

@@ -23,6 +23,10 @@ import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.DecommissionStoreRequest;
 import io.flaredb.proto.pd.GetActivityRequest;
+import io.flaredb.proto.pd.GetConfigRequest;
+import io.flaredb.proto.pd.ListEventsRequest;
+import io.flaredb.proto.pd.ListMembersRequest;
+import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RemoveMemberRequest;
 import io.flaredb.proto.pd.RemoveStoreRequest;
@@ -53,7 +57,12 @@ public final class ClusterAdmin implements Cluster {
 
     @Override
     public List<PdMemberInfo> pdMembers() {
-        return calls.queryPd(PlacementDriverGrpc.getListMembersMethod()).getMembersList().stream()
+        return calls
+                .queryPd(
+                        PlacementDriverGrpc.getListMembersMethod(),
+                        id -> ListMembersRequest.newBuilder().setClusterId(id).build())
+                .getMembersList()
+                .stream()
                 .map(ClusterInfoMapper::member)
                 .toList();
     }
@@ -63,7 +72,11 @@ public final class ClusterAdmin implements Cluster {
         Objects.requireNonNull(address, "address");
         return calls.changePd(
                         PlacementDriverGrpc.getAddMemberMethod(),
-                        AddMemberRequest.newBuilder().setAddress(address).build(),
+                        id ->
+                                AddMemberRequest.newBuilder()
+                                        .setClusterId(id)
+                                        .setAddress(address)
+                                        .build(),
                         "the member may have been added")
                 .getMember()
                 .getId();
@@ -73,7 +86,11 @@ public final class ClusterAdmin implements Cluster {
     public void removePdMember(long memberId) {
         calls.changePd(
                 PlacementDriverGrpc.getRemoveMemberMethod(),
-                RemoveMemberRequest.newBuilder().setMemberId(memberId).build(),
+                id ->
+                        RemoveMemberRequest.newBuilder()
+                                .setClusterId(id)
+                                .setMemberId(memberId)
+                                .build(),
                 "the member may have been removed");
     }
 
@@ -81,7 +98,11 @@ public final class ClusterAdmin implements Cluster {
     public void transferPdLeader(long memberId) {
         calls.changePd(
                 PlacementDriverGrpc.getTransferPdLeaderMethod(),
-                TransferPdLeaderRequest.newBuilder().setMemberId(memberId).build(),
+                id ->
+                        TransferPdLeaderRequest.newBuilder()
+                                .setClusterId(id)
+                                .setMemberId(memberId)
+                                .build(),
                 "the leadership may have been transferred");
     }
 
@@ -99,7 +120,7 @@ public final class ClusterAdmin implements Cluster {
     public void removeStore(long storeId) {
         calls.changePd(
                 PlacementDriverGrpc.getRemoveStoreMethod(),
-                RemoveStoreRequest.newBuilder().setStoreId(storeId).build(),
+                id -> RemoveStoreRequest.newBuilder().setClusterId(id).setStoreId(storeId).build(),
                 "the store may have been removed");
     }
 
@@ -116,20 +137,32 @@ public final class ClusterAdmin implements Cluster {
     private void setDecommissioning(long storeId, boolean value) {
         calls.changePd(
                 PlacementDriverGrpc.getDecommissionStoreMethod(),
-                DecommissionStoreRequest.newBuilder().setStoreId(storeId).setCancel(!value).build(),
+                id ->
+                        DecommissionStoreRequest.newBuilder()
+                                .setClusterId(id)
+                                .setStoreId(storeId)
+                                .setCancel(!value)
+                                .build(),
                 "the decommissioning may have been " + (value ? "started" : "cancelled"));
     }
 
     @Override
     public ClusterSettings settings() {
-        return SchedulingMapper.settings(calls.queryPd(PlacementDriverGrpc.getGetConfigMethod()));
+        return SchedulingMapper.settings(
+                calls.queryPd(
+                        PlacementDriverGrpc.getGetConfigMethod(),
+                        id -> GetConfigRequest.newBuilder().setClusterId(id).build()));
     }
 
     @Override
     public void setReplicas(int replicas) {
         calls.changePd(
                 PlacementDriverGrpc.getSetReplicasMethod(),
-                SetReplicasRequest.newBuilder().setReplicas(replicas).build(),
+                id ->
+                        SetReplicasRequest.newBuilder()
+                                .setClusterId(id)
+                                .setReplicas(replicas)
+                                .build(),
                 "the number of replicas may have been changed");
     }
 
@@ -158,14 +191,16 @@ public final class ClusterAdmin implements Cluster {
     private void setRegionSetting(SetRegionSettingRequest.Builder request) {
         calls.changePd(
                 PlacementDriverGrpc.getSetRegionSettingMethod(),
-                request.build(),
+                id -> request.clone().setClusterId(id).build(),
                 "the setting may have been changed");
     }
 
     @Override
     public List<SchedulerInfo> schedulers() {
         return SchedulingMapper.schedulers(
-                calls.queryPd(PlacementDriverGrpc.getListSchedulersMethod()));
+                calls.queryPd(
+                        PlacementDriverGrpc.getListSchedulersMethod(),
+                        id -> ListSchedulersRequest.newBuilder().setClusterId(id).build()));
     }
 
     @Override
@@ -182,7 +217,12 @@ public final class ClusterAdmin implements Cluster {
         Objects.requireNonNull(name, "name");
         calls.changePd(
                 PlacementDriverGrpc.getSetSchedulerPausedMethod(),
-                SetSchedulerPausedRequest.newBuilder().setName(name).setPaused(paused).build(),
+                id ->
+                        SetSchedulerPausedRequest.newBuilder()
+                                .setClusterId(id)
+                                .setName(name)
+                                .setPaused(paused)
+                                .build(),
                 "the scheduler may have been " + (paused ? "paused" : "resumed"));
     }
 
@@ -200,16 +240,25 @@ public final class ClusterAdmin implements Cluster {
     public List<ActivitySample> activity(Instant after) {
         // Unlike toEpochMilli(), this conversion saturates.
         long afterMillis = TimeUnit.MILLISECONDS.convert(Duration.between(Instant.EPOCH, after));
-        var request = GetActivityRequest.newBuilder().setAfterMs(afterMillis).build();
-        var method = PlacementDriverGrpc.getGetActivityMethod();
         var response =
-                calls.read((backend, deadline) -> backend.queryPd(method, request, deadline));
+                calls.queryPd(
+                        PlacementDriverGrpc.getGetActivityMethod(),
+                        id ->
+                                GetActivityRequest.newBuilder()
+                                        .setClusterId(id)
+                                        .setAfterMs(afterMillis)
+                                        .build());
         return response.getSamplesList().stream().map(ClusterInfoMapper::sample).toList();
     }
 
     @Override
     public List<ClusterEvent> events() {
-        return calls.queryPd(PlacementDriverGrpc.getListEventsMethod()).getEventsList().stream()
+        return calls
+                .queryPd(
+                        PlacementDriverGrpc.getListEventsMethod(),
+                        id -> ListEventsRequest.newBuilder().setClusterId(id).build())
+                .getEventsList()
+                .stream()
                 .map(ClusterInfoMapper::event)
                 .toList();
     }

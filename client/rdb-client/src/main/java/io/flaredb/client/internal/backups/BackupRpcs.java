@@ -17,6 +17,7 @@ import io.flaredb.client.internal.spi.PinnedSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.ExportPolicyResponse;
+import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.kv.ExportExtensionsRequest;
 import io.flaredb.proto.kv.ExportExtensionsResponse;
@@ -139,7 +140,9 @@ final class BackupRpcs {
     }
 
     ExportPolicyResponse exportPolicy() {
-        return calls.queryPd(AuthGrpc.getExportPolicyMethod());
+        return calls.queryPd(
+                AuthGrpc.getExportPolicyMethod(),
+                id -> GetPolicyRequest.newBuilder().setClusterId(id).build());
     }
 
     long timestamp() {
@@ -149,7 +152,7 @@ final class BackupRpcs {
     long advanceTso(AdvanceTsoRequest request) {
         return calls.changePd(
                         PlacementDriverGrpc.getAdvanceTsoMethod(),
-                        request,
+                        id -> request.toBuilder().setClusterId(id).build(),
                         "the timestamps may have been advanced")
                 .getTimestamp();
     }
@@ -157,12 +160,13 @@ final class BackupRpcs {
     void recordBackup() {
         calls.changePd(
                 PlacementDriverGrpc.getRecordBackupMethod(),
-                RecordBackupRequest.getDefaultInstance(),
+                id -> RecordBackupRequest.newBuilder().setClusterId(id).build(),
                 "the backup may have been recorded");
     }
 
     void importPolicy(ImportPolicyRequest.Builder policy) {
-        calls.changePolicy(AuthGrpc.getImportPolicyMethod(), policy.build());
+        calls.changePolicy(
+                AuthGrpc.getImportPolicyMethod(), id -> policy.clone().setClusterId(id).build());
     }
 
     private <T> T read(Function<Deadline, CompletableFuture<T>> request) {

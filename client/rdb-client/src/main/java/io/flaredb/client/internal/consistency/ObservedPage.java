@@ -15,7 +15,6 @@ import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.VersionSummary;
 import io.flaredb.proto.kv.VersionedEntry;
 import java.util.List;
@@ -119,11 +118,13 @@ sealed interface ObservedPage {
         public CompletableFuture<Boolean> isUnchanged(KvSender kv, Deadline deadline) {
             var request =
                     KvMessageMapper.withRange(
-                            CountRequest.newBuilder().setSummarizeVersions(true).build(), range);
+                            KvMethod.CAS_COUNT,
+                            CountRequest.newBuilder().setSummarizeVersions(true).build(),
+                            range);
             return kv.read(
                     KvMethod.CAS_COUNT,
                     range.startInclusive(),
-                    region -> MessageFields.withContext(request, region.context()),
+                    region -> KvMethod.CAS_COUNT.withContext(request, region.context()),
                     (region, now) ->
                             range.intersect(region.range()).equals(range)
                                     && !now.hasResumeKey()

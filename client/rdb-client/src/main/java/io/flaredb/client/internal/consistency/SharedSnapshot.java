@@ -40,7 +40,7 @@ public final class SharedSnapshot {
         this.kv = kv;
         this.range = range;
         this.reads = new PinnedSender(kv, timestamp, range, new AtomicBoolean());
-        this.handle = KvMessageMapper.withRange(request.build(), range);
+        this.handle = KvMessageMapper.withRange(KvMethod.SNAPSHOT_RELEASE, request.build(), range);
         this.readers = new AtomicInteger(readers);
     }
 
@@ -54,7 +54,7 @@ public final class SharedSnapshot {
         return kv.read(
                         KvMethod.SNAPSHOT_OPEN,
                         range.startInclusive(),
-                        KvMessageMapper.withRange(request.build(), range),
+                        KvMessageMapper.withRange(KvMethod.SNAPSHOT_OPEN, request.build(), range),
                         deadline)
                 .thenApply(opened -> {
                     var snapshot =

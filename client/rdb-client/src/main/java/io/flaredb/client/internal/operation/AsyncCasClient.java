@@ -26,7 +26,6 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasExpireRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
@@ -397,7 +396,6 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
                         .setKeysOnly(options.keysOnly());
         return ScanPager.scan(
                 sender,
-                KvMethod.CAS_SCAN,
                 request.build(),
                 response ->
                         response.getEntriesList().stream().map(KvMessageMapper::toEntry).toList());
@@ -480,12 +478,7 @@ public final class AsyncCasClient extends KeySpaceReader<VersionedValue, Version
 
     private static CompletableFuture<Map<Bytes, VersionedValue>> readAll(
             KvSender sender, Collection<Bytes> keys, Deadline deadline) {
-        return BatchReader.ofBatchGet(
-                        sender,
-                        KvMethod.CAS_BATCH_GET,
-                        CasBatchGetResponse::getEntriesList,
-                        entry -> entry.getKey(),
-                        deadline)
+        return BatchReader.ofCasKeys(sender, /* keysOnly= */ false, deadline)
                 .read(keys, KvMessageMapper::toValue);
     }
 

@@ -12,7 +12,6 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
@@ -114,7 +113,6 @@ public final class AsyncRawClient extends KeySpaceReader<Bytes, KeyValue> implem
                         .setKeysOnly(options.keysOnly());
         return ScanPager.scan(
                 sender,
-                KvMethod.RAW_SCAN,
                 request.build(),
                 response ->
                         response.getEntriesList().stream().map(KvMessageMapper::toEntry).toList());
@@ -131,12 +129,7 @@ public final class AsyncRawClient extends KeySpaceReader<Bytes, KeyValue> implem
         return runner.start(
                 "raw_batch_get",
                 deadline ->
-                        BatchReader.ofBatchGet(
-                                        kv,
-                                        KvMethod.RAW_BATCH_GET,
-                                        RawBatchGetResponse::getEntriesList,
-                                        entry -> entry.getKey(),
-                                        deadline)
+                        BatchReader.ofRawKeys(kv, deadline)
                                 .read(keys, entry -> toBytes(entry.getValue())));
     }
 

@@ -11,8 +11,11 @@ import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CasBatchGetRequest;
+import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.RawBatchGetRequest;
+import io.flaredb.proto.kv.VersionedEntry;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -26,35 +29,31 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 
 /** Sends a request for a list of keys or lease IDs to their regions. */
 public final class BatchReader<Q, R, V> {
     private final KvSender kv;
     private final KvMethod<Q, R> method;
-    private final Q template;
-    private final String keysField;
+    private final Function<List<ByteString>, Q> request;
     private final BiFunction<List<Bytes>, R, Part<V>> decoder;
     private final Deadline deadline;
 
     /**
-     * Creates the service.
+     * Creates a reader.
      *
-     * @param template the request without its context and its list
-     * @param keysField the field of the request that has the list
+     * @param request builds the request for some keys, without its context
      * @param decoder converts a response, given the keys that were requested
-     * @param <V> the result for one key
      */
     public BatchReader(
             KvSender kv,
             KvMethod<Q, R> method,
-            Q template,
-            String keysField,
+            Function<List<ByteString>, Q> request,
             BiFunction<List<Bytes>, R, Part<V>> decoder,
             Deadline deadline) {
         this.kv = kv;
         this.method = method;
-        this.template = template;
-        this.keysField = keysField;
+        this.request = request;
         this.decoder = decoder;
         this.deadline = deadline;
     }
@@ -66,31 +65,50 @@ public final class BatchReader<Q, R, V> {
      */
     public record Part<V>(List<Bytes> keysDone, Map<Bytes, V> found) {}
 
-    /**
-     * Returns the reader of a raw or CAS batch get, whose response may cover only the first keys.
-     */
-    public static <Q, R, E> BatchReader<Q, R, E> ofBatchGet(
-            KvSender kv,
-            KvMethod<Q, R> method,
-            Function<R, List<E>> entries,
-            Function<E, ByteString> keyOf,
-            Deadline deadline) {
-        BiFunction<List<Bytes>, R, Part<E>> decoder =
-                (requested, response) -> {
-                    int done = MessageFields.get(response, "keys_done", Integer.class);
-                    if (done < 1 || done > requested.size()) {
-                        throw new CorruptionException(
-                                "the store reported reading %s of %d requested keys"
-                                        .formatted(
-                                                Integer.toUnsignedString(done), requested.size()));
-                    }
-                    Map<Bytes, E> found = new HashMap<>();
-                    entries.apply(response)
-                            .forEach(entry -> found.put(toBytes(keyOf.apply(entry)), entry));
-                    return new Part<>(requested.subList(0, done), found);
-                };
-        Q empty = MessageFields.empty(method.descriptor().getRequestMarshaller());
-        return new BatchReader<>(kv, method, empty, "keys", decoder, deadline);
+    /** Returns the reader of raw keys. */
+    public static BatchReader<?, ?, KeyValue> ofRawKeys(KvSender kv, Deadline deadline) {
+        return new BatchReader<>(
+                kv,
+                KvMethod.RAW_BATCH_GET,
+                keys -> RawBatchGetRequest.newBuilder().addAllKeys(keys).build(),
+                (keys, response) ->
+                        firstKeys(
+                                keys,
+                                response.getKeysDone(),
+                                response.getEntriesList(),
+                                KeyValue::getKey),
+                deadline);
+    }
+
+    /** Returns the reader of CAS keys. */
+    public static BatchReader<?, ?, VersionedEntry> ofCasKeys(
+            KvSender kv, boolean keysOnly, Deadline deadline) {
+        UnaryOperator<VersionedEntry> trim =
+                entry -> keysOnly ? entry.toBuilder().clearValue().build() : entry;
+        return new BatchReader<>(
+                kv,
+                KvMethod.CAS_BATCH_GET,
+                keys -> CasBatchGetRequest.newBuilder().addAllKeys(keys).build(),
+                (keys, response) ->
+                        firstKeys(
+                                keys,
+                                response.getKeysDone(),
+                                Lists.transform(response.getEntriesList(), trim::apply),
+                                VersionedEntry::getKey),
+                deadline);
+    }
+
+    /** The response to a batch get may cover only the first keys. */
+    private static <E> Part<E> firstKeys(
+            List<Bytes> requested, int done, List<E> entries, Function<E, ByteString> keyOf) {
+        if (done < 1 || done > requested.size()) {
+            throw new CorruptionException(
+                    "the store reported reading %s of %d requested keys"
+                            .formatted(Integer.toUnsignedString(done), requested.size()));
+        }
+        Map<Bytes, E> found = new HashMap<>();
+        entries.forEach(entry -> found.put(toBytes(keyOf.apply(entry)), entry));
+        return new Part<>(requested.subList(0, done), found);
     }
 
     /** Validates and reads the keys. Returns those that exist, in the order of {@code keys}. */
@@ -138,10 +156,8 @@ public final class BatchReader<Q, R, V> {
     }
 
     private Q request(RegionRef region, List<Bytes> keys) {
-        return MessageFields.with(
-                MessageFields.withContext(template, region.context()),
-                keysField,
-                Lists.transform(keys, KvMessageMapper::toProto));
+        return method.withContext(
+                request.apply(Lists.transform(keys, KvMessageMapper::toProto)), region.context());
     }
 
     private static List<Bytes> keysIn(RegionRef region, List<Bytes> keys) {

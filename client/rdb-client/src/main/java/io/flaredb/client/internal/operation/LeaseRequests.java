@@ -206,7 +206,9 @@ public final class LeaseRequests {
                                         KvMethod.LEASE_RELEASE,
                                         request,
                                         rest,
-                                        response -> List.of());
+                                        new ScanPager.PageDecoder<>(
+                                                response -> List.of(),
+                                                r -> r.hasResumeKey() ? r.getResumeKey() : null));
         return KeyPartitioner.split(kv, range, deadline)
                 .thenCompose(parts ->
                         Futures.forEach(parts, part -> ScanPager.all(pages, part, Long.MAX_VALUE)));
@@ -219,19 +221,30 @@ public final class LeaseRequests {
             request.setOwner(owner);
         }
         return readPage(
-                KvMethod.LEASE_LIST, request.build(), range, LeaseListResponse::getLeasesList);
+                KvMethod.LEASE_LIST,
+                request.build(),
+                range,
+                new ScanPager.PageDecoder<>(
+                        LeaseListResponse::getLeasesList,
+                        r -> r.hasResumeKey() ? r.getResumeKey() : null));
     }
 
     /** Reads the first page of the keys in a range that are attached to a lease. */
     public CompletableFuture<Page<ByteString>> keysPage(Bytes id, KeyRange range) {
         var request = LeaseKeysRequest.newBuilder().setLeaseId(toProto(id)).build();
-        return readPage(KvMethod.LEASE_KEYS, request, range, LeaseKeysResponse::getKeysList);
+        return readPage(
+                KvMethod.LEASE_KEYS,
+                request,
+                range,
+                new ScanPager.PageDecoder<>(
+                        LeaseKeysResponse::getKeysList,
+                        r -> r.hasResumeKey() ? r.getResumeKey() : null));
     }
 
     private <Q, R, E> CompletableFuture<Page<E>> readPage(
-            KvMethod<Q, R> method, Q request, KeyRange range, Function<R, List<E>> entries) {
+            KvMethod<Q, R> method, Q request, KeyRange range, ScanPager.PageDecoder<R, E> decoder) {
         return ScanPager.readPage(
-                kv, method, request, range, /* reverse= */ false, entries, deadline);
+                kv, method, _ -> request, range, /* reverse= */ false, decoder, deadline);
     }
 
     /** Reads the first keys of a lease within some ranges. Each page gets the full timeout. */
@@ -255,8 +268,11 @@ public final class LeaseRequests {
         return new BatchReader<>(
                 kv,
                 KvMethod.LEASE_KEEP_ALIVE,
-                LeaseKeepAliveRequest.newBuilder().setAllowPartial(true).build(),
-                "lease_ids",
+                ids ->
+                        LeaseKeepAliveRequest.newBuilder()
+                                .setAllowPartial(true)
+                                .addAllLeaseIds(ids)
+                                .build(),
                 (ids, response) -> byId(ids, response.getTtlMsList(), response.getPendingList()),
                 deadline);
     }
@@ -265,8 +281,11 @@ public final class LeaseRequests {
         return new BatchReader<>(
                 kv,
                 KvMethod.LEASE_GET,
-                LeaseGetRequest.newBuilder().setWithKeyRanges(withKeyRanges).build(),
-                "lease_ids",
+                ids ->
+                        LeaseGetRequest.newBuilder()
+                                .setWithKeyRanges(withKeyRanges)
+                                .addAllLeaseIds(ids)
+                                .build(),
                 (ids, response) -> byId(ids, response.getLeasesList(), List.of()),
                 deadline);
     }

@@ -58,6 +58,7 @@ public final class RangeDeleter {
                                                 range.startInclusive(),
                                                 () ->
                                                         KvMessageMapper.withRange(
+                                                                method,
                                                                 DeleteRangeRequest
                                                                         .getDefaultInstance(),
                                                                 range),

@@ -11,10 +11,13 @@ import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.RawScanRequest;
+import io.flaredb.proto.kv.RawScanResponse;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -39,18 +42,41 @@ public final class ScanPager {
         CompletableFuture<Page<E>> read(KeyRange range, int limit, Deadline deadline);
     }
 
-    /** Returns a reader that sends a raw or CAS scan with the range and the limit of each page. */
-    public static <Q, R, E> PageReader<E> scan(
-            KvSender kv, KvMethod<Q, R> method, Q request, Function<R, List<E>> entries) {
-        boolean reverse = MessageFields.get(request, "reverse", Boolean.class);
+    /**
+     * How the response of a paged RPC is read.
+     *
+     * @param resumeKey returns null if the region has no more keys in the range
+     */
+    record PageDecoder<R, E>(
+            Function<R, List<E>> entries, Function<R, @Nullable ByteString> resumeKey) {}
+
+    /** Returns a reader that sends a raw scan with the range and the limit of each page. */
+    public static <E> PageReader<E> scan(
+            KvSender kv, RawScanRequest request, Function<RawScanResponse, List<E>> entries) {
+        var decoder = new PageDecoder<>(entries, r -> r.hasResumeKey() ? r.getResumeKey() : null);
         return (range, limit, deadline) ->
                 readPage(
                         kv,
-                        method,
-                        MessageFields.with(request, "limit", limit),
+                        KvMethod.RAW_SCAN,
+                        _ -> request.toBuilder().setLimit(limit).build(),
                         range,
-                        reverse,
-                        entries,
+                        request.getReverse(),
+                        decoder,
+                        deadline);
+    }
+
+    /** The same for a CAS scan. */
+    public static <E> PageReader<E> scan(
+            KvSender kv, CasScanRequest request, Function<CasScanResponse, List<E>> entries) {
+        var decoder = new PageDecoder<>(entries, r -> r.hasResumeKey() ? r.getResumeKey() : null);
+        return (range, limit, deadline) ->
+                readPage(
+                        kv,
+                        KvMethod.CAS_SCAN,
+                        _ -> request.toBuilder().setLimit(limit).build(),
+                        range,
+                        request.getReverse(),
+                        decoder,
                         deadline);
     }
 
@@ -62,21 +88,10 @@ public final class ScanPager {
     static <Q, R, E> CompletableFuture<Page<E>> readPage(
             KvSender kv,
             KvMethod<Q, R> method,
-            Q request,
-            KeyRange range,
-            boolean reverse,
-            Function<R, List<E>> entries,
-            Deadline deadline) {
-        return readRegionPage(kv, method, _ -> request, range, reverse, entries, deadline);
-    }
-
-    private static <Q, R, E> CompletableFuture<Page<E>> readRegionPage(
-            KvSender kv,
-            KvMethod<Q, R> method,
             Function<RegionRef, Q> request,
             KeyRange range,
             boolean reverse,
-            Function<R, List<E>> entries,
+            PageDecoder<R, E> decoder,
             Deadline deadline) {
         Bytes routingKey = reverse ? lastKeyBefore(range.endExclusive()) : range.startInclusive();
         if (!range.contains(routingKey)) { // no valid key fits in the range
@@ -86,21 +101,25 @@ public final class ScanPager {
                 method,
                 routingKey,
                 region ->
-                        MessageFields.withContext(
+                        method.withContext(
                                 KvMessageMapper.withRange(
-                                        request.apply(region), range.intersect(region.range())),
+                                        method,
+                                        request.apply(region),
+                                        range.intersect(region.range())),
                                 region.context()),
                 (region, response) ->
                         new Page<>(
-                                entries.apply(response),
-                                remaining(range, region, response, reverse)),
+                                decoder.entries().apply(response),
+                                remaining(
+                                        range,
+                                        region,
+                                        decoder.resumeKey().apply(response),
+                                        reverse)),
                 deadline);
     }
 
-    /** A response has no resume key if its region has no more keys in the range. */
     private static @Nullable KeyRange remaining(
-            KeyRange range, RegionRef region, Object response, boolean reverse) {
-        ByteString resumeKey = MessageFields.find(response, "resume_key", ByteString.class);
+            KeyRange range, RegionRef region, @Nullable ByteString resumeKey, boolean reverse) {
         if (resumeKey == null) {
             KeyRange requested = range.intersect(region.range());
             return reverse
@@ -209,7 +228,7 @@ public final class ScanPager {
             KvMethod<CountRequest, CountResponse> method,
             KeyRange range,
             Deadline deadline) {
-        return readRegionPage(
+        return readPage(
                 kv,
                 method,
                 // Only a page that another one follows may need a validation.
@@ -220,7 +239,9 @@ public final class ScanPager {
                                 .build(),
                 range,
                 false,
-                response -> List.of(response.getCount()),
+                new PageDecoder<CountResponse, Long>(
+                        r -> List.of(r.getCount()),
+                        r -> r.hasResumeKey() ? r.getResumeKey() : null),
                 deadline);
     }
 

@@ -18,8 +18,7 @@ import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.CreateTokenResponse;
 import io.flaredb.proto.auth.PolicyChangeResponse;
-import io.flaredb.proto.auth.WhoAmIRequest;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.EmptyMessages;
 import io.flaredb.proto.limit.ProtocolTimeouts;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
@@ -34,6 +33,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Calls the administrative RPCs of the placement driver. Methods block. Thread-safe. */
@@ -56,17 +56,16 @@ public final class PdAdmin {
     }
 
     /**
-     * Calls a read-only RPC of the leader with the cluster ID, and retries it until a response
-     * arrives.
+     * Calls a read-only RPC of the leader with the request for its cluster ID, and retries it until
+     * a response arrives.
      */
-    public <Q, R> R query(MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+    public <Q, R> R query(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
         return join(
                 placement.callWithRetry(
                         deadline,
                         minAttempt(method),
-                        attempt ->
-                                connection.callLeader(
-                                        method, cluster -> inCluster(cluster, request), attempt)));
+                        attempt -> connection.callLeader(method, request::apply, attempt)));
     }
 
     /**
@@ -77,7 +76,10 @@ public final class PdAdmin {
      *     arrives although the leader may have received the request
      */
     public <Q, R> R change(
-            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline) {
         AtomicReference<@Nullable RuntimeException> unresolved = new AtomicReference<>();
         try {
             return join(
@@ -104,11 +106,11 @@ public final class PdAdmin {
 
     private <Q, R> R changeOnce(
             MethodDescriptor<Q, R> method,
-            Q request,
+            LongFunction<Q> request,
             Deadline deadline,
             Consumer<RuntimeException> onUnresolved) {
         var leader = join(connection.locator().leader(deadline.remainingNanos()));
-        Q addressed = inCluster(leader.info().getClusterId(), request);
+        Q addressed = request.apply(leader.info().getClusterId());
         try {
             return join(connection.callLeaderAt(leader.address(), method, addressed, deadline));
         } catch (RuntimeException e) {
@@ -121,17 +123,11 @@ public final class PdAdmin {
         }
     }
 
-    private static <Q> Q inCluster(long clusterId, Q request) {
-        return request instanceof WhoAmIRequest
-                ? request
-                : MessageFields.with(request, "cluster_id", clusterId);
-    }
-
     /**
      * Returns how long an attempt must be able to wait, because the leader waits for other servers.
      */
     private static Duration minAttempt(MethodDescriptor<?, ?> method) {
-        Object response = MessageFields.empty(method.getResponseMarshaller());
+        Object response = EmptyMessages.responseOf(method);
         if (response instanceof PolicyChangeResponse || response instanceof CreateTokenResponse) {
             return MIN_POLICY_ATTEMPT;
         }
@@ -178,7 +174,11 @@ public final class PdAdmin {
         List<StoreInfo> found = new ArrayList<>();
         var request = ListStoresRequest.newBuilder();
         do {
-            var page = query(PlacementDriverGrpc.getListStoresMethod(), request.build(), deadline);
+            var page =
+                    query(
+                            PlacementDriverGrpc.getListStoresMethod(),
+                            id -> request.clone().setClusterId(id).build(),
+                            deadline);
             placement.checkClusterId(page.getClusterId());
             page.getStoresList().forEach(store -> found.add(ClusterInfoMapper.store(store)));
             request.setStartStoreId(page.getNextStoreId());

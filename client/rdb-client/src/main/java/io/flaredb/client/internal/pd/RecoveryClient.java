@@ -31,7 +31,11 @@ public final class RecoveryClient {
 
     public RecoveryPlan plan(Set<Long> lostStoreIds, Deadline deadline) {
         var request = RecoverRegionsRequest.newBuilder().addAllLostStoreIds(lostStoreIds).build();
-        return toPlan(pd.query(PlacementDriverGrpc.getRecoverRegionsMethod(), request, deadline));
+        return toPlan(
+                pd.query(
+                        PlacementDriverGrpc.getRecoverRegionsMethod(),
+                        id -> request.toBuilder().setClusterId(id).build(),
+                        deadline));
     }
 
     /** Confirms a recovery, and waits until all of its regions have reported a leader. */
@@ -39,11 +43,13 @@ public final class RecoveryClient {
         RecoverRegionsResponse plan =
                 pd.change(
                         PlacementDriverGrpc.getRecoverRegionsMethod(),
-                        RecoverRegionsRequest.newBuilder()
-                                .addAllLostStoreIds(lostStoreIds)
-                                .setConfirm(true)
-                                .setRecreateEmpty(recreateEmpty)
-                                .build(),
+                        id ->
+                                RecoverRegionsRequest.newBuilder()
+                                        .setClusterId(id)
+                                        .addAllLostStoreIds(lostStoreIds)
+                                        .setConfirm(true)
+                                        .setRecreateEmpty(recreateEmpty)
+                                        .build(),
                         "the recovery may have started",
                         deadline);
         try {

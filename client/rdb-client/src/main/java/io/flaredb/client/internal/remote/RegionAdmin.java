@@ -16,6 +16,7 @@ import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
@@ -30,10 +31,10 @@ import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.SplitRegionRequest;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
-import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -62,52 +63,119 @@ public final class RegionAdmin {
     }
 
     public void transferLeader(long regionId, long storeId, Deadline deadline) {
-        var request = TransferLeaderRequest.newBuilder().setStoreId(storeId).build();
-        change(regionId, FlareRegionGrpc.getTransferLeaderMethod(), request, deadline);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getTransferLeaderMethod(),
+                        Effect.CHANGE,
+                        r -> r.getRegionError());
+        change(
+                regionId,
+                method,
+                context ->
+                        TransferLeaderRequest.newBuilder()
+                                .setContext(context)
+                                .setStoreId(storeId)
+                                .build(),
+                deadline);
     }
 
     public void addPeer(long regionId, long storeId, Deadline deadline) {
-        var request = AddPeerRequest.newBuilder().setStoreId(storeId).build();
-        change(regionId, FlareRegionGrpc.getAddPeerMethod(), request, deadline);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getAddPeerMethod(), Effect.CHANGE, r -> r.getRegionError());
+        change(
+                regionId,
+                method,
+                context ->
+                        AddPeerRequest.newBuilder().setContext(context).setStoreId(storeId).build(),
+                deadline);
     }
 
     public void removePeer(long regionId, long storeId, boolean force, Deadline deadline) {
-        var request = RemovePeerRequest.newBuilder().setStoreId(storeId).setForce(force).build();
-        change(regionId, FlareRegionGrpc.getRemovePeerMethod(), request, deadline);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getRemovePeerMethod(),
+                        Effect.CHANGE,
+                        r -> r.getRegionError());
+        change(
+                regionId,
+                method,
+                context ->
+                        RemovePeerRequest.newBuilder()
+                                .setContext(context)
+                                .setStoreId(storeId)
+                                .setForce(force)
+                                .build(),
+                deadline);
     }
 
     Region merge(long targetId, long sourceId, Deadline deadline) {
-        var request = MergeRegionRequest.newBuilder().setSourceRegionId(sourceId).build();
-        return change(targetId, FlareRegionGrpc.getMergeRegionMethod(), request, deadline)
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getMergeRegionMethod(),
+                        Effect.CHANGE,
+                        r -> r.getRegionError());
+        return change(
+                        targetId,
+                        method,
+                        context ->
+                                MergeRegionRequest.newBuilder()
+                                        .setContext(context)
+                                        .setSourceRegionId(sourceId)
+                                        .build(),
+                        deadline)
                 .getRegion();
     }
 
     @CanIgnoreReturnValue
     private <Q, R> R change(
-            long regionId, MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        return join(
-                regions.sendByRegionId(
-                        regionId, new StoreMethod<>(method, Effect.CHANGE), request, deadline));
+            long regionId,
+            StoreMethod<Q, R> method,
+            Function<RegionContext, Q> request,
+            Deadline deadline) {
+        return join(regions.sendByRegionId(regionId, method, request, deadline));
     }
 
     CompletableFuture<SplitRegionResponse> split(Bytes key, boolean autoMerge, Deadline deadline) {
-        var method = new StoreMethod<>(FlareRegionGrpc.getSplitRegionMethod(), Effect.CHANGE);
-        var request = SplitRegionRequest.newBuilder().setKey(toProto(key)).setAutoMerge(autoMerge);
-        return regions.sendByKey(key, method, request.build(), deadline);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getSplitRegionMethod(),
+                        Effect.CHANGE,
+                        r -> r.getRegionError());
+        return regions.sendByKey(
+                key,
+                method,
+                context ->
+                        SplitRegionRequest.newBuilder()
+                                .setContext(context)
+                                .setKey(toProto(key))
+                                .setAutoMerge(autoMerge)
+                                .build(),
+                deadline);
     }
 
     List<String> checkWritable(RegionInfo region, Deadline deadline) {
-        var method = new StoreMethod<>(FlareRegionGrpc.getCheckWritableMethod(), Effect.NONE);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getCheckWritableMethod(),
+                        Effect.NONE,
+                        r -> r.getRegionError());
         Supplier<CompletableFuture<Route>> lookup =
                 () -> locator.findListed(region.id(), region.range().startInclusive(), deadline);
-        var request = CheckWritableRequest.getDefaultInstance();
+        Function<RegionContext, CheckWritableRequest> request =
+                context -> CheckWritableRequest.newBuilder().setContext(context).build();
         return join(regions.sendTo(lookup, method, request, deadline)).getWarningsList();
     }
 
     public ConsistencyReport checkRegion(long regionId, Deadline deadline) {
         // A duplicate check is harmless.
-        var method = new StoreMethod<>(FlareRegionGrpc.getComputeHashMethod(), Effect.NONE);
-        var request = ComputeHashRequest.getDefaultInstance();
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getComputeHashMethod(),
+                        Effect.NONE,
+                        r -> r.getRegionError());
+        Function<RegionContext, ComputeHashRequest> request =
+                context -> ComputeHashRequest.newBuilder().setContext(context).build();
         Deadline startDeadline = deadline.atMost(CHECK_START_TIMEOUT);
         var started = join(regions.sendByRegionId(regionId, method, request, startDeadline));
 
@@ -146,7 +214,9 @@ public final class RegionAdmin {
     private GetHashResponse fetchChecksumOnce(
             ComputeHashResponse started, Peer peer, Deadline deadline) {
         Route route = join(locator.replica(started.getRegion(), peer.getStoreId(), deadline));
-        var method = new StoreMethod<>(FlareRegionGrpc.getGetHashMethod(), Effect.NONE);
+        var method =
+                StoreMethod.of(
+                        FlareRegionGrpc.getGetHashMethod(), Effect.NONE, r -> r.getRegionError());
         var request =
                 GetHashRequest.newBuilder()
                         .setContext(route.context())

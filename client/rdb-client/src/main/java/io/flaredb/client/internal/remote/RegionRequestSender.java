@@ -6,7 +6,7 @@ import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -76,9 +76,12 @@ final class RegionRequestSender {
                 resultMapper);
     }
 
-    /** Sends a request to the region with the given ID, and fills in its context. */
+    /** Sends a request to the region with the given ID. */
     <Q, R> CompletableFuture<R> sendByRegionId(
-            long regionId, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+            long regionId,
+            StoreMethod<Q, R> method,
+            Function<RegionContext, Q> request,
+            Deadline deadline) {
         return sendTo(() -> locator.findRegion(regionId, deadline), method, request, deadline);
     }
 
@@ -86,10 +89,9 @@ final class RegionRequestSender {
     <Q, R> CompletableFuture<R> sendTo(
             Supplier<CompletableFuture<Route>> lookup,
             StoreMethod<Q, R> method,
-            Q request,
+            Function<RegionContext, Q> request,
             Deadline deadline) {
-        Function<RegionRef, Q> withContext =
-                region -> MessageFields.withContext(request, region.context());
+        Function<RegionRef, Q> withContext = region -> request.apply(region.context());
         RetryState state = new RetryState(deadline);
         return retry.run(
                 deadline,
@@ -106,11 +108,14 @@ final class RegionRequestSender {
 
     /** Like {@link #sendByRegionId}, for the region that contains a key. */
     <Q, R> CompletableFuture<R> sendByKey(
-            Bytes key, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+            Bytes key,
+            StoreMethod<Q, R> method,
+            Function<RegionContext, Q> request,
+            Deadline deadline) {
         return this.<Q, R, R, R>sendByKey(
                 key,
                 method,
-                region -> MessageFields.withContext(request, region.context()),
+                region -> request.apply(region.context()),
                 (region, response) -> response,
                 response -> response,
                 deadline);

@@ -39,6 +39,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -265,13 +266,17 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public <Q, R> R queryPd(MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+    public <Q, R> R queryPd(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
         return pdAdmin.query(method, request, deadline);
     }
 
     @Override
     public <Q, R> R changePd(
-            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline) {
         return pdAdmin.change(method, request, unknownOutcome, deadline);
     }
 

@@ -6,7 +6,6 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
@@ -72,7 +71,7 @@ final class RemoteKvSender implements KvSender {
                         key,
                         StoreMethod.authorizing(method),
                         region ->
-                                MessageFields.withContext(
+                                method.withContext(
                                         whole,
                                         region.context().toBuilder()
                                                 .setRegionId(KvMethod.AUTHORIZE_ONLY)

@@ -65,7 +65,10 @@ final class RemoteWatchTransport implements WatchTransport {
     private static final int MAX_OPENING_STREAMS = 128;
 
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
-            new StoreMethod<>(FlareWatchGrpc.getWatchRegionMethod(), StoreMethod.Effect.NONE);
+            StoreMethod.of(
+                    FlareWatchGrpc.getWatchRegionMethod(),
+                    StoreMethod.Effect.NONE,
+                    WatchRegionResponse::getRegionError);
 
     private final ChannelPool channels;
     private final RegionLocator locator;

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.MethodDescriptor;
 import java.util.List;
@@ -35,9 +34,14 @@ record StoreMethod<Q, R>(
         CHANGE
     }
 
-    /** Describes a unary RPC. */
-    StoreMethod(MethodDescriptor<Q, R> descriptor, Effect effect) {
-        this(descriptor, null, effect, MessageFields::regionError);
+    /** Describes an RPC that is not a {@link KvMethod}, given the getter of its region error. */
+    static <Q, R> StoreMethod<Q, R> of(
+            MethodDescriptor<Q, R> descriptor, Effect effect, Function<R, RegionError> getError) {
+        return new StoreMethod<>(
+                descriptor,
+                null,
+                effect,
+                response -> KvMethod.unlessEmpty(getError.apply(response)));
     }
 
     /** Returns the description of a key-value RPC. */

@@ -54,6 +54,7 @@ final class DefaultSnapshot extends PinnedReader<VersionedValue, VersionedEntry>
         this.closed = closed;
         this.handle =
                 KvMessageMapper.withRange(
+                        KvMethod.SNAPSHOT_RENEW,
                         SnapshotUpdateRequest.newBuilder()
                                 .setHandleId(handleId)
                                 .setTimestamp(timestamp)

@@ -63,7 +63,7 @@ public final class SnapshotClient {
         return kv.read(
                         KvMethod.SNAPSHOT_OPEN,
                         range.startInclusive(),
-                        KvMessageMapper.withRange(request.build(), range),
+                        KvMessageMapper.withRange(KvMethod.SNAPSHOT_OPEN, request.build(), range),
                         deadline)
                 .thenApply(opened ->
                         new DefaultSnapshot(

@@ -8,14 +8,15 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
 import io.grpc.MethodDescriptor;
 import java.util.List;
+import java.util.function.LongFunction;
 
 /**
  * The administrative part of a {@link Backend}. Methods block at most until the deadline, ignore
  * interrupts, and throw a {@link FlareDbException}. Implementations are thread-safe.
  */
 public interface AdminBackend {
-    /** Calls a read-only RPC of the placement driver. The backend fills in the cluster ID. */
-    <Q, R> R queryPd(MethodDescriptor<Q, R> method, Q request, Deadline deadline);
+    /** Calls a read-only RPC of the placement driver, with the request for a cluster ID. */
+    <Q, R> R queryPd(MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline);
 
     /**
      * Like {@link #queryPd}, for an idempotent RPC that changes metadata.
@@ -24,7 +25,10 @@ public interface AdminBackend {
      *     may have been removed"
      */
     <Q, R> R changePd(
-            MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline);
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline);
 
     /** Probes each member of the placement driver. An embedded store lists none. */
     List<MemberProbe> probePdMembers(Deadline deadline);

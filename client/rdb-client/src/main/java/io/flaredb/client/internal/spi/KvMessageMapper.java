@@ -26,7 +26,7 @@ import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.Incremented;
-import io.flaredb.proto.kv.MessageFields;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.meta.Region;
@@ -90,10 +90,10 @@ public final class KvMessageMapper {
         return new KeyRange(toBytes(start), toBytes(end));
     }
 
-    /** Returns a copy of a request with this {@code start_key} and {@code end_key}. */
-    public static <Q> Q withRange(Q request, KeyRange range) {
-        Q started = MessageFields.with(request, "start_key", toProto(range.startInclusive()));
-        return MessageFields.with(started, "end_key", toProto(range.endExclusive()));
+    /** Returns a copy of a request with another range. */
+    public static <Q> Q withRange(KvMethod<Q, ?> method, Q request, KeyRange range) {
+        return method.withRange(
+                request, toProto(range.startInclusive()), toProto(range.endExclusive()));
     }
 
     public static KeyValue toEntry(io.flaredb.proto.kv.KeyValue entry) {

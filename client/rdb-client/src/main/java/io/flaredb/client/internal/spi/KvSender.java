@@ -6,7 +6,6 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.MessageFields;
 import io.flaredb.proto.kv.RequestId;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -85,7 +84,7 @@ public interface KvSender {
         return read(
                 method,
                 key,
-                region -> MessageFields.withContext(request, region.context()),
+                region -> method.withContext(request, region.context()),
                 (region, response) -> response,
                 deadline);
     }
@@ -99,8 +98,7 @@ public interface KvSender {
             Deadline deadline) {
         BiFunction<RegionRef, RequestId, Q> attempt =
                 (region, id) ->
-                        MessageFields.withRequestId(
-                                MessageFields.withContext(request, region.context()), id);
+                        method.withRequestId(method.withContext(request, region.context()), id);
         return write(new KvWrite<>(method, keys, attempt, response -> response, outcome), deadline);
     }
 }
