@@ -18,7 +18,8 @@ import java.util.concurrent.ThreadPoolExecutor;
 
 /**
  * Accesses the state of an initialized JRaft node for which JRaft has no public method, or none
- * without a lock.
+ * without a lock. {@code JRaftCompatibilityTest} fails if a JRaft release declares or uses one of
+ * these fields differently.
  */
 public final class NodeInternals {
     private static final VarHandle BALLOT_BOX = field(NodeImpl.class, "ballotBox", BallotBox.class);

@@ -20,6 +20,7 @@ import io.flaredb.shaded.jraft.JRaftUtils;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.Status;
+import io.flaredb.shaded.jraft.core.NodeImpl;
 import io.flaredb.shaded.jraft.core.State;
 import io.flaredb.shaded.jraft.entity.Task;
 import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
@@ -29,6 +30,9 @@ import io.flaredb.shaded.jraft.util.Utils;
 import io.flaredb.storage.raftlog.CommitPosition;
 import java.io.IOException;
 import java.lang.invoke.MethodType;
+import java.lang.invoke.VarHandle;
+import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
 import java.net.URISyntaxException;
 import java.nio.ByteBuffer;
 import java.nio.file.FileSystem;
@@ -38,6 +42,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
@@ -51,6 +57,7 @@ import org.objectweb.asm.ClassReader;
 import org.objectweb.asm.ClassVisitor;
 import org.objectweb.asm.MethodVisitor;
 import org.objectweb.asm.Opcodes;
+import org.objectweb.asm.Type;
 
 /**
  * Verifies FlareDB's assumptions about JRaft internals. The compiler cannot check them, and a JRaft
@@ -188,6 +195,126 @@ class JRaftCompatibilityTest {
                             mapper.ofConfigurationChange(
                                     status.get(TestCluster.DEADLINE.toSeconds(), TimeUnit.SECONDS)))
                     .isInstanceOf(NotLeaderException.class);
+        }
+    }
+
+    /**
+     * Compares each private field that {@code NodeInternals} opens with its declaration and its
+     * uses in the JRaft release that {@code NodeInternals} was written for. Another use can change
+     * the field's meaning, so read the new release's code before you update the list.
+     */
+    @Test
+    void fieldsThatNodeInternalsOpensAreUnchanged() throws ReflectiveOperationException {
+        List<String> opened = new ArrayList<>();
+        for (Field constant : NodeInternals.class.getDeclaredFields()) {
+            if (constant.getType() == VarHandle.class) {
+                constant.setAccessible(true);
+                // A changed name or type fails here, with a LinkageError that names the field.
+                opened.addAll(describeUses((VarHandle) constant.get(null)));
+            }
+        }
+
+        assertThat(opened)
+                .containsExactlyInAnyOrderElementsOf(
+                        """
+                        NodeImpl.ballotBox is private BallotBox
+                        NodeImpl.ballotBox is read by access$1800, becomeLeader, describe, \
+                        executeApplyingTasks, getBallotBox, handleAppendEntriesRequest, init, \
+                        initBallotBox, readLeader, stepDown, unsafeApplyConfiguration
+                        NodeImpl.ballotBox is written by initBallotBox
+                        BallotBox.lastCommittedIndex is private long
+                        BallotBox.lastCommittedIndex is read by describe, getLastCommittedIndex, \
+                        resetPendingIndex, setLastCommittedIndex
+                        BallotBox.lastCommittedIndex is written by <init>, commitAt, init, \
+                        setLastCommittedIndex
+                        NodeImpl.fsmCaller is private FSMCaller
+                        NodeImpl.fsmCaller is read by describe, getLastAppliedLogIndex, \
+                        getLastCommittedIndex, handleTransferTimeout, init, initBallotBox, \
+                        initFSMCaller, initLogStorage, initSnapshotStorage, join, onError, \
+                        onLeaderStop, readCommittedUserLog, resetLeaderId, shutdown
+                        NodeImpl.fsmCaller is written by bootstrap, init
+                        NodeImpl.lastLeaderTimestamp is private volatile long
+                        NodeImpl.lastLeaderTimestamp is read by checkLeaderLease, \
+                        isCurrentLeaderValid
+                        NodeImpl.lastLeaderTimestamp is written by updateLastLeaderTimestamp
+                        NodeImpl.readOnlyService is private ReadOnlyService
+                        NodeImpl.readOnlyService is read by init, join, onError, readIndex, \
+                        shutdown
+                        NodeImpl.readOnlyService is written by init
+                        NodeImpl.replicatorGroup is private ReplicatorGroup
+                        NodeImpl.replicatorGroup is read by access$400, becomeLeader, \
+                        checkDeadNodes0, checkReplicator, describe, filterPeersForReadIndex, \
+                        getAliveNodes, handleTransferTimeout, init, onCaughtUp, onLeaderStop, \
+                        readLeader, resetElectionTimeoutMs, stepDown, stopReplicator, \
+                        transferLeadershipTo
+                        NodeImpl.replicatorGroup is written by init
+                        AbstractClientService.rpcExecutor is protected ThreadPoolExecutor
+                        AbstractClientService.rpcExecutor is read by initRpcClient, \
+                        invokeWithDone, shutdown
+                        AbstractClientService.rpcExecutor is written by initRpcClient
+                        """
+                                .lines()
+                                .toList());
+    }
+
+    /** Returns a line each for the field's declaration, its readers and its writers. */
+    private static List<String> describeUses(VarHandle handle) throws NoSuchFieldException {
+        Class<?> owner = handle.coordinateTypes().getFirst();
+        Field field =
+                owner.getDeclaredField(handle.describeConstable().orElseThrow().constantName());
+        String name = owner.getSimpleName() + "." + field.getName();
+        Set<String> readers = new TreeSet<>();
+        Set<String> writers = new TreeSet<>();
+        for (ClassReader type : JRAFT_CLASSES) {
+            type.accept(
+                    new ClassVisitor(Opcodes.ASM9) {
+                        @Override
+                        public MethodVisitor visitMethod(
+                                int access,
+                                String method,
+                                String descriptor,
+                                String signature,
+                                String[] thrown) {
+                            return new MethodVisitor(Opcodes.ASM9) {
+                                @Override
+                                public void visitFieldInsn(
+                                        int opcode,
+                                        String fieldOwner,
+                                        String fieldName,
+                                        String fieldType) {
+                                    if (fieldName.equals(field.getName())
+                                            && fieldOwner.equals(Type.getInternalName(owner))) {
+                                        (opcode == Opcodes.PUTFIELD ? writers : readers)
+                                                .add(method);
+                                    }
+                                }
+                            };
+                        }
+                    },
+                    ClassReader.SKIP_DEBUG);
+        }
+        return List.of(
+                "%s is %s %s"
+                        .formatted(
+                                name,
+                                Modifier.toString(field.getModifiers()),
+                                field.getType().getSimpleName()),
+                name + " is read by " + String.join(", ", readers),
+                name + " is written by " + String.join(", ", writers));
+    }
+
+    /** {@code NodeInternals} recognizes the unlimited lease by this value. */
+    @Test
+    void leaseOfAnOnlyVoterStartsAtTheLargestTime() throws ReflectiveOperationException {
+        Field start = NodeImpl.class.getDeclaredField("lastLeaderTimestamp");
+        start.setAccessible(true);
+        try (TestCluster cluster = new TestCluster(directory, 1_000_000)) {
+            cluster.open(1).start(TestCluster.REGION, 1, TestCluster.members(1));
+            Node node = onlyNode(cluster);
+
+            await("NodeImpl.lastLeaderTimestamp")
+                    .until(() -> start.getLong(node) == Long.MAX_VALUE);
+            assertThat(NodeInternals.holdsLease(node)).isFalse();
         }
     }
 

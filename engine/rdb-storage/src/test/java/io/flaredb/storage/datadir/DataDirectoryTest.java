@@ -50,8 +50,14 @@ final class DataDirectoryTest {
     @Test
     void createsMissingDirectory() {
         Path absent = dir.resolve("a/b");
-        StorageEngine.open(absent, OPTIONS).close();
-        StorageEngine.open(absent, OPTIONS).close();
+        try (StorageEngine engine = StorageEngine.open(absent, OPTIONS)) {
+            engine.put(Bytes.utf8("k"), Bytes.utf8("v"));
+        }
+
+        assertThat(DataDirectory.isDataDirectory(absent)).isTrue();
+        try (StorageEngine reopened = StorageEngine.open(absent, OPTIONS)) {
+            assertThat(reopened.get(Bytes.utf8("k"))).isEqualTo(Bytes.utf8("v"));
+        }
     }
 
     @Test
@@ -305,6 +311,11 @@ final class DataDirectoryTest {
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             EngineFixture.write(
                     engine, batch -> batch.compareAndSwap(Bytes.utf8("k"), 0, Bytes.EMPTY));
+        }
+
+        assertThat(RocksStore.storedFamilies(dir)).containsExactlyInAnyOrder(ColumnFamily.values());
+        try (StorageEngine reopened = StorageEngine.open(dir, OPTIONS)) {
+            assertThat(reopened.getVersioned(Bytes.utf8("k"))).isNotNull();
         }
     }
 
