@@ -37,8 +37,7 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     /** JRaft never intends to wait longer than an election timeout. */
     static final Duration MAX_DELAY = RaftTiming.MAX_TIMEOUT;
 
-    private static final ThreadLocal<Boolean> DETECTING_FAILURE =
-            ThreadLocal.withInitial(() -> false);
+    private static final ScopedValue<Boolean> DETECTING_FAILURE = ScopedValue.newInstance();
 
     // A timer's task waits for the lock of its group, which is held while a vote is saved.
     private final Executor elections = newSharedExecutor();
@@ -71,7 +70,7 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
 
     /** Returns whether the calling thread is deciding whether a leader or its quorum has failed. */
     public static boolean isDetectingFailure() {
-        return DETECTING_FAILURE.get();
+        return DETECTING_FAILURE.orElse(false);
     }
 
     @Override
@@ -119,13 +118,11 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
         }
 
         private boolean runTask() throws Exception {
-            DETECTING_FAILURE.set(timer.detectsFailures());
-            try {
-                task.run(this);
-                return true;
-            } finally {
-                DETECTING_FAILURE.remove();
-            }
+            return ScopedValue.where(DETECTING_FAILURE, timer.detectsFailures())
+                    .call(() -> {
+                        task.run(this);
+                        return true;
+                    });
         }
 
         @Override

@@ -58,7 +58,7 @@ public final class RaftScheduler {
     private static final AtomicBoolean WAKING = new AtomicBoolean();
 
     /** The queues scheduled by the current thread during {@link #collect}. */
-    private static final ThreadLocal<@Nullable List<Runnable>> COLLECTED = new ThreadLocal<>();
+    private static final ScopedValue<List<Runnable>> COLLECTED = ScopedValue.newInstance();
 
     private static final AtomicBoolean WATCHDOG_RUNNING = new AtomicBoolean();
 
@@ -82,9 +82,8 @@ public final class RaftScheduler {
      * @param queue the queue, which must not be scheduled again before it runs
      */
     public static void run(Runnable queue) {
-        List<Runnable> collected = COLLECTED.get();
-        if (collected != null) {
-            collected.add(queue);
+        if (COLLECTED.isBound()) {
+            COLLECTED.get().add(queue);
         } else {
             schedule(queue);
         }
@@ -103,12 +102,7 @@ public final class RaftScheduler {
      * running them. The caller must run those queues even if the task fails.
      */
     static void collect(Runnable task, List<Runnable> into) {
-        COLLECTED.set(into);
-        try {
-            task.run();
-        } finally {
-            COLLECTED.remove();
-        }
+        ScopedValue.where(COLLECTED, into).run(task);
     }
 
     /**

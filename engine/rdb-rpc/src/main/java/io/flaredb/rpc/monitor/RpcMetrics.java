@@ -10,7 +10,6 @@ import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.Timer;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -31,7 +30,7 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
 
     private record Series(String fullMethodName, Status.Code code) {}
 
-    private static final ThreadLocal<Status> ACTUAL_STATUS = new ThreadLocal<>();
+    private static final ScopedValue<Status> ACTUAL_STATUS = ScopedValue.newInstance();
 
     private final MeterRegistry registry;
     private final CallObserver observer;
@@ -62,17 +61,12 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
      * Runs the cancellation of a call whose client receives a status that gRPC does not know about.
      */
     public static void recordAs(Status status, Runnable cancellation) {
-        ACTUAL_STATUS.set(status);
-        try {
-            cancellation.run();
-        } finally {
-            ACTUAL_STATUS.remove();
-        }
+        ScopedValue.where(ACTUAL_STATUS, status).run(cancellation);
     }
 
     /** Returns the status of the {@link #recordAs} that this thread is running, or null. */
     public static @Nullable Status actualStatus() {
-        return ACTUAL_STATUS.get();
+        return ACTUAL_STATUS.isBound() ? ACTUAL_STATUS.get() : null;
     }
 
     private final class CallTracer extends ServerStreamTracer {
@@ -89,12 +83,7 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         public void streamClosed(Status status) {
             MethodDescriptor<?, ?> called = method;
             if (called != null) {
-                record(
-                        called,
-                        startNanos,
-                        status.isOk()
-                                ? status
-                                : Objects.requireNonNullElse(ACTUAL_STATUS.get(), status));
+                record(called, startNanos, status.isOk() ? status : ACTUAL_STATUS.orElse(status));
             }
         }
     }
