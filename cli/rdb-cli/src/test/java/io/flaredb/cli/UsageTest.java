@@ -39,7 +39,7 @@ raw help put                           | one of put, get, delete, scan, count,
 raw gett get                           | unknown command 'gett'; did you mean get?
 dev -o text                            | unknown option '-o' (see flaredb dev --help)
 region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to or --token-file?
-bench leases --plot 5                  | unknown option '--plot' (see flaredb bench leases --help)
+bench run --plot 5                     | unknown option '--plot' (see flaredb bench run --help)
 dev --pd 127.0.0.1:2379                | unknown option '--pd'; did you mean --pd-addr? (see flaredb dev --help)
 --endpoints 127.0.0.1:2379 dev --data-dir=/dev/null | '--endpoints' is not an option of dev (see flaredb dev --help)
 --endpoints 127.0.0.1:2379 pd --data-dir=/dev/null | '--endpoints' is not an option of pd
@@ -140,7 +140,7 @@ region transfer-leader 2               | missing required option: '--to=STORE'
 region transfer-leader 2 --to x        | '--to': 'x' is not an integer between 0 and 18446744073709551615
 region add-peer 2                      | missing required option: '--store=STORE'
 region remove-peer 2                   | missing required option: '--store=STORE'
-bench                                  | missing command; expected one of run, tso, expiry, leases
+bench                                  | missing command; expected one of run
 bench run --workload putt              | 'putt' is not one of put, get, get-stale, cas, cas-contended, scan, mixed, tso, watch-latency, watch-fanout, lock, transfer
 bench run --workload put,get-stale,put | --workload contains a duplicate: [put, get-stale, put]
 bench run --in-flight 64,1,64          | --in-flight contains a duplicate: [64, 1, 64]

@@ -122,6 +122,7 @@ class SourceTreeTest {
                         "scripts/torture.sh",
                         "scripts/fuzz.sh",
                         "scripts/bench-baselines.sh",
+                        "scripts/bench-feature.sh",
                         "scripts/bench-micro.sh",
                         "scripts/bench-plot.sh",
                         "scripts/bench-compare.sh",

@@ -7,10 +7,5 @@ import picocli.CommandLine.Command;
 @Command(
         name = "bench",
         description = "Measure the cluster's throughput and latency.",
-        subcommands = {
-            BenchRunCommand.class,
-            BenchTsoCommand.class,
-            BenchExpiryCommand.class,
-            BenchLeasesCommand.class
-        })
+        subcommands = BenchRunCommand.class)
 public final class BenchCommand extends CommandGroup {}

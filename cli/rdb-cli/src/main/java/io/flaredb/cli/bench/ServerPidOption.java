@@ -9,7 +9,7 @@ import picocli.CommandLine.Option;
 /**
  * The {@code --server-pid} option, which names the processes whose CPU time a benchmark reports.
  */
-final class ServerPidOption {
+public final class ServerPidOption {
     @Option(
             names = "--server-pid",
             paramLabel = "PID",
@@ -24,7 +24,7 @@ final class ServerPidOption {
      *
      * @throws CommandException if the CPU time of a process cannot be read
      */
-    List<ProcessHandle> processes() {
+    public List<ProcessHandle> processes() {
         return pids.stream().distinct().map(ServerPidOption::process).toList();
     }
 

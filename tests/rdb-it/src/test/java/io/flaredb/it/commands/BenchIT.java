@@ -188,6 +188,43 @@ class BenchIT {
         assertThat(directory).isEmptyDirectory();
     }
 
+    /** Each call in flight completes, so the rate is rounded to 0 only after two minutes. */
+    @Test
+    @Tag("ci") // needs tools/compare
+    void tsoReportsTheRate() {
+        JsonObject result = benchFeature("tso --in-flight 64 --warm-up 1ms --seconds 1");
+
+        assertThat(result.get("timestamps_per_second").getAsLong()).isPositive();
+    }
+
+    @Test
+    @Tag("ci") // needs tools/compare
+    void expiryReportsTheDelayAfterTheDeadline() {
+        JsonObject result = benchFeature("expiry --keys 20 --ttl 10s");
+
+        assertThat(result.get("keys").getAsInt()).isEqualTo(20);
+        assertThat(result.get("delay_ms").getAsLong()).isNotNegative();
+    }
+
+    @Test
+    @Tag("ci") // needs tools/compare
+    void leasesHoldsAllLeases() {
+        JsonObject result = benchFeature("leases --leases 5 --ttl 10m --warm-up 1ms --seconds 1");
+
+        assertThat(result.get("leases").getAsInt()).isEqualTo(5);
+        assertThat(result.get("lost").getAsInt()).isZero();
+    }
+
+    private static JsonObject benchFeature(String arguments) {
+        List<String> command = new ArrayList<>(List.of("scripts/bench-feature.sh", "--no-build"));
+        command.addAll(List.of(arguments.split(" ")));
+        command.addAll(
+                List.of("-o=json", "--timeout=25s", "--endpoints=" + dev.awaitReady().after("pd")));
+        ProcessResult bench = FlareProcess.start(command, Map.of()).awaitExit();
+        assertThat(bench.exitCode()).as(bench.toString()).isZero();
+        return JsonParser.parseString(bench.stdout()).getAsJsonObject();
+    }
+
     private static boolean containsAnyFile(Path directory) throws IOException {
         try (Stream<Path> tree = Files.walk(directory)) {
             return tree.anyMatch(Files::isRegularFile);

@@ -1,8 +1,9 @@
-package io.flaredb.cli.bench;
+package io.flaredb.compare.feature;
 
 import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.load.RequestWindow;
 import io.flaredb.bench.load.Sleeper;
+import io.flaredb.cli.bench.ServerPidOption;
 import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.output.ExitCode;
@@ -19,7 +20,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** Implements {@code flaredb bench leases}, which measures the cost of keeping leases alive. */
+/** Implements {@code bench-feature.sh leases}, which measures the cost of keeping leases alive. */
 @Command(
         name = "leases",
         description =

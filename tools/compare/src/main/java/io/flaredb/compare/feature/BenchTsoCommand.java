@@ -1,4 +1,4 @@
-package io.flaredb.cli.bench;
+package io.flaredb.compare.feature;
 
 import io.flaredb.cli.command.AtMost;
 import io.flaredb.cli.command.ClientCommand;
@@ -15,7 +15,9 @@ import java.util.concurrent.atomic.LongAdder;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Implements {@code flaredb bench tso}, which measures the throughput of the timestamp oracle. */
+/**
+ * Implements {@code bench-feature.sh tso}, which measures the throughput of the timestamp oracle.
+ */
 @Command(
         name = "tso",
         description = "Measure timestamps per second. Each call requests one timestamp.")

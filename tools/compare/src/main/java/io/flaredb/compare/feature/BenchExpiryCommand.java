@@ -1,4 +1,4 @@
-package io.flaredb.cli.bench;
+package io.flaredb.compare.feature;
 
 import io.flaredb.bench.load.RequestWindow;
 import io.flaredb.bench.load.Sleeper;
@@ -17,7 +17,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /**
- * Implements {@code flaredb bench expiry}, which measures how late simultaneous deadlines expire.
+ * Implements {@code bench-feature.sh expiry}, which measures how late simultaneous deadlines
+ * expire.
  */
 @Command(
         name = "expiry",
