@@ -422,9 +422,10 @@
         <version>4.55.0</version>
       </dependency>
       <dependency>
+        <!-- jqwik 1.10 prints an unrelated message into the test output. -->
         <groupId>net.jqwik</groupId>
         <artifactId>jqwik</artifactId>
-        <version>1.10.1</version>
+        <version>1.9.3</version>
       </dependency>
       <dependency>
         <groupId>org.assertj</groupId>

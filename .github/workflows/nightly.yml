@@ -22,7 +22,7 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -y -q --no-install-recommends ca-certificates git maven openjdk-25-jdk-headless
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: .ci/maven >>"$GITHUB_PATH"
       - name: Check that the simulation finds every known bug
         run: |
@@ -46,14 +46,14 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends ca-certificates gcc git libc6-dev maven \
               openjdk-25-jdk-headless openssl procps
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: .ci/maven >>"$GITHUB_PATH"
       - run: scripts/test.sh --disturb ${{ matrix.disturbance }} --runs 3
       - name: Save the test output
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: test-runs-${{ matrix.disturbance }}
           path: target/test-runs
@@ -72,16 +72,16 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends binutils ca-certificates curl git jq maven openjdk-25-jdk \
               patroni postgresql prometheus promtool protobuf-compiler python3-etcd python3-grpcio python3-protobuf
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # RollingUpgradeIT builds the previous release
           persist-credentials: false
       - run: .ci/maven >>"$GITHUB_PATH"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - id: kubernetes
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           environment-name: kubernetes
           create-args: kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2
@@ -90,7 +90,7 @@ jobs:
         shell: bash
         run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/{kube*,helm} /usr/local/bin/
       - id: seaweedfs
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           environment-name: seaweedfs
           create-args: seaweedfs=4.18
@@ -115,7 +115,7 @@ jobs:
               -Dflaredb.simulation.seed="${GITHUB_RUN_ID}000" -Dflaredb.simulation.seeds=50
       - name: Save the test output
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: test-output
           path: |

@@ -13,7 +13,7 @@ RUN mkdir /dist \
     && tar --extract --file target/flaredb-*-linux-*.tar.gz --strip-components 1 --directory /dist \
     && rm -r /dist/deploy /dist/docs /dist/examples /dist/protocol
 
-FROM debian:bookworm-slim
+FROM debian:13-slim
 
 # A new named volume inherits the owner of the directory on which it is mounted.
 RUN groupadd --gid 10001 flaredb \

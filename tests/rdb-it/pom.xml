@@ -18,7 +18,7 @@
     <!-- Each test class starts its own processes. Some saturate the CPU cores, but most start one
          command after another. -->
     <flaredb.test.classes>3</flaredb.test.classes>
-    <log4j.version>2.25.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
     <unsupported.grpc.version>1.58.0</unsupported.grpc.version>
     <unsupported.protobuf.version>3.19.6</unsupported.protobuf.version>
     <!-- The sizes of the crash and failover tests, and whether a missing tool fails a test. The

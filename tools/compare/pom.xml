@@ -14,8 +14,8 @@
   <properties>
     <flaredb.module.name>io.flaredb.compare</flaredb.module.name>
     <maven.deploy.skip>true</maven.deploy.skip>
-    <zookeeper.version>3.9.5</zookeeper.version>
-    <lettuce.version>6.8.1.RELEASE</lettuce.version>
+    <zookeeper.version>3.9.6</zookeeper.version>
+    <lettuce.version>7.9.0.RELEASE</lettuce.version>
     <!-- Picocli sets these fields. -->
     <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Spec,picocli.CommandLine.Mixin</errorprone.flags>
   </properties>
