@@ -148,6 +148,8 @@ final class StoreRuntime {
         rangeChanges =
                 new RangeChangeCoordinator(
                         changes,
+                        engine,
+                        regions,
                         (parent, key) -> allocateChild(pd, self, parent, key),
                         new ReplicaFlusher(loop, engine, self.storeId(), regions, storeAdmin),
                         new ReplicaReconciler(

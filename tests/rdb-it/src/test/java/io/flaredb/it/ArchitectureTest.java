@@ -226,20 +226,35 @@ class ArchitectureTest {
                         "EtcdImporter");
     }
 
+    /**
+     * The loop's thread waits while a procedure runs, so neither may block. Only {@code Coroutine}
+     * does, to pass control between them, and it rejects an {@code await} outside a procedure.
+     */
     @Test
-    void controlLoopNeverWaits() {
+    void controlLoopWaitsOnlyForItsRunningProcedure() {
         String blocking =
-                ".*Future.(get|join)|.*[.](LockSupport|Uninterruptibles|Semaphore|CountDownLatch)[.].*";
+                ".*Future.(get|join)|.*[.]Futures[.]await.*|.*[.](LockSupport|Uninterruptibles|Semaphore|CountDownLatch)[.].*";
         noClasses()
                 .that()
                 .resideInAnyPackage(
-                        ROOT + "server.control", ROOT + "server.change", ROOT + "server.region")
+                        ROOT + "server.control",
+                        ROOT + "server.change",
+                        ROOT + "server.region",
+                        ROOT + "server.consistency")
+                .or(DescribedPredicate.describe("run in a procedure", ArchitectureTest::awaits))
+                .and()
+                .doNotHaveSimpleName("Coroutine")
                 .should()
                 .accessTargetWhere(
                         DescribedPredicate.describe(
                                 "it blocks",
                                 access -> nameOf(access.getTarget()).matches(blocking)))
                 .check(product);
+    }
+
+    private static boolean awaits(JavaClass type) {
+        return type.getAccessesFromSelf().stream()
+                .anyMatch(access -> nameOf(access.getTarget()).endsWith(".Coroutine.await"));
     }
 
     private Set<String> serverClassesThatUse(Predicate<AccessTarget> forbidden) {

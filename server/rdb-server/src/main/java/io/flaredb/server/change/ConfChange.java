@@ -1,7 +1,8 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.runtime.RejectionReason;
@@ -11,6 +12,7 @@ import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,40 +51,40 @@ abstract class ConfChange extends RegionChange<Region> {
      * because the group abandons an unresponsive replica and a leader without a majority steps
      * down.
      */
-    final CompletableFuture<Void> committed(CompletableFuture<Void> change) {
+    final void awaitCommit(String state, CompletableFuture<Void> change) {
         // SOFAJRaft checks whether a new replica has caught up only after an append, and can miss
         // the moment. An idle region needs another entry to trigger the check again.
         Future<?> noOps = loop.repeat(NO_OP_INTERVAL, () -> region.propose(NO_OP));
-        return Futures.always(inRaft(change), () -> noOps.cancel(false));
+        try {
+            awaitRaft(state, change);
+        } finally {
+            noOps.cancel(false);
+        }
     }
 
-    final CompletableFuture<Region> updatedDescriptor(boolean listsPeer) {
+    final Region awaitDescriptor(boolean listsPeer) {
         DescriptorSync.propose(region);
-        return loop.until(
-                        LOG_TIMEOUT,
-                        () -> region.descriptor().getPeersList().contains(peer) == listsPeer)
-                .thenApply(updated -> {
-                    if (!updated) {
-                        throw new ChangeFailedException(
-                                "region %s: the change did not finish within %s"
-                                        .formatted(region.id(), LOG_TIMEOUT),
-                                null);
-                    }
-                    return region.descriptor();
-                });
+        BooleanSupplier updated =
+                () -> region.descriptor().getPeersList().contains(peer) == listsPeer;
+        if (!await("UPDATING_DESCRIPTOR", loop.until(LOG_TIMEOUT, updated))) {
+            throw new ChangeFailedException(
+                    "region %s: the change did not finish within %s"
+                            .formatted(region.id(), LOG_TIMEOUT),
+                    null);
+        }
+        return region.descriptor();
     }
 
     /** Never fails, because the peer's store also detects the removal by itself. */
-    final CompletableFuture<?> destroyReplica(Region without) {
-        return context.otherStores
-                .destroyReplica(without, peer)
-                .exceptionally(failure -> {
-                    log.info(
-                            "could not destroy replica {} of region {}: {}",
-                            Long.toUnsignedString(peer.getId()),
-                            region.id(),
-                            Futures.unwrap(failure).getMessage());
-                    return null;
-                });
+    final void destroyReplica(String state, Region without) {
+        try {
+            await(state, context.otherStores.destroyReplica(without, peer));
+        } catch (RuntimeException e) {
+            log.info(
+                    "could not destroy replica {} of region {}: {}",
+                    Long.toUnsignedString(peer.getId()),
+                    region.id(),
+                    e.getMessage());
+        }
     }
 }

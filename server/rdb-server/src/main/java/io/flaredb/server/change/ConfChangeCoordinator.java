@@ -1,8 +1,9 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ReplacePeer;
@@ -15,9 +16,9 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 
 /**
  * Runs configuration changes and leadership transfers on a region's leader. Each region runs one
@@ -69,11 +70,11 @@ public final class ConfChangeCoordinator {
                                 .start());
     }
 
-    private CompletableFuture<Region> change(
-            RegionPeer region, Function<Region, CompletableFuture<Region>> fromDescriptor) {
-        return context.runExclusively(
-                region,
-                () -> DescriptorSync.await(context.loop, region).thenCompose(fromDescriptor));
+    /** Runs a procedure that maps the current descriptor to the new one. */
+    private CompletableFuture<Region> change(RegionPeer region, UnaryOperator<Region> procedure) {
+        Supplier<Region> whenSynced =
+                () -> procedure.apply(await(DescriptorSync.synced(context.loop, region)));
+        return context.runExclusively(region, () -> context.loop.start(whenSynced));
     }
 
     /**
@@ -104,13 +105,12 @@ public final class ConfChangeCoordinator {
                 region,
                 before ->
                         RegionDescriptors.peerOn(before, storeId) != null
-                                ? CompletableFuture.completedFuture(before)
-                                : Futures.completeOn(context.loop, context.loop.offload(newPeer))
-                                        .thenCompose(peer -> add(region, before, peer)));
+                                ? before
+                                : add(region, before, await(context.loop.offload(newPeer))));
     }
 
-    private CompletableFuture<Region> add(RegionPeer region, Region before, Peer peer) {
-        return new PeerAddition(context, region, before, peer).start();
+    private Region add(RegionPeer region, Region before, Peer peer) {
+        return await(new PeerAddition(context, region, before, peer).start());
     }
 
     /**
@@ -132,7 +132,7 @@ public final class ConfChangeCoordinator {
                 before -> {
                     Peer removed = RegionDescriptors.peerOn(before, storeId);
                     if (removed == null) {
-                        return CompletableFuture.completedFuture(before);
+                        return before;
                     }
                     if (before.getPeersCount() == 1) {
                         throw new IllegalArgumentException(
@@ -142,7 +142,7 @@ public final class ConfChangeCoordinator {
                     if (!force) {
                         checkConfiguredReplicas(region, before);
                     }
-                    return new PeerRemoval(context, region, before, removed, 0).start();
+                    return await(new PeerRemoval(context, region, before, removed, 0).start());
                 });
     }
 
@@ -214,9 +214,8 @@ public final class ConfChangeCoordinator {
         return change(region, before -> replace(region, before, replace));
     }
 
-    private CompletableFuture<Region> replace(
-            RegionPeer region, Region before, ReplacePeer replace) {
-        CompletableFuture<Region> current = CompletableFuture.completedFuture(before);
+    private Region replace(RegionPeer region, Region before, ReplacePeer replace) {
+        Region current = before;
         if ((replace.hasEpoch() && !replace.getEpoch().equals(before.getEpoch()))
                 || (replace.hasRemove() && !before.getPeersList().contains(replace.getRemove()))) {
             return current;
@@ -230,8 +229,8 @@ public final class ConfChangeCoordinator {
         }
         // The placement driver's metadata may be wrong, so the leader checks the redundancy itself.
         int minAlive = replace.getReplicas() == 0 ? Integer.MAX_VALUE : replace.getReplicas();
-        return current.thenCompose(added ->
-                new PeerRemoval(context, region, added, replace.getRemove(), minAlive).start());
+        return await(
+                new PeerRemoval(context, region, current, replace.getRemove(), minAlive).start());
     }
 
     private static Peer requirePeer(Region region, long storeId) {

@@ -84,7 +84,7 @@ public final class DescriptorSync {
      * @return completes on the loop; fails with ServerIsBusy if the descriptor is not updated in
      *     time
      */
-    static CompletableFuture<Region> await(ControlLoop loop, RegionPeer region) {
+    static CompletableFuture<Region> synced(ControlLoop loop, RegionPeer region) {
         List<Peer> voters = votersOf(region);
         if (voters.isEmpty()) {
             throw RegionErrors.notLeader(region, region.state().leader());

@@ -1,5 +1,8 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.raft.GroupState;
 import io.flaredb.server.control.ChangeRejectedException;
@@ -20,14 +23,7 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
     /** Added to the election timeout, after which the group aborts a transfer. */
     private static final Duration TRANSFER_MARGIN = Duration.ofSeconds(20);
 
-    private enum State {
-        CHECKING_TARGET,
-        DRAINING_PROPOSALS,
-        TRANSFERRING
-    }
-
     private final @Nullable Peer target;
-    private boolean paused;
 
     /** Creates a transfer to the target, or to any other peer if that is null. */
     public LeaderTransfer(ChangeContext context, RegionPeer region, @Nullable Peer target) {
@@ -36,55 +32,31 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
     }
 
     @Override
-    protected void begin() {
-        if (target == null) {
-            drain();
-            return;
+    GroupState run() {
+        // A paused peer could act on the transfer whenever it resumes.
+        if (target != null && !awaitAliveVoters("CHECKING_TARGET").contains(target)) {
+            throw new ChangeRejectedException(
+                    "store %s is not responding to the leader of region %s"
+                            .formatted(Long.toUnsignedString(target.getStoreId()), region.id()));
         }
-        Peer to = target;
-        enter(
-                State.CHECKING_TARGET,
-                aliveVoters(),
-                alive -> {
-                    // A paused peer could act on the transfer whenever it resumes.
-                    if (!alive.contains(to)) {
-                        throw new ChangeRejectedException(
-                                "store %s is not responding to the leader of region %s"
-                                        .formatted(
-                                                Long.toUnsignedString(to.getStoreId()),
-                                                region.id()));
-                    }
-                    drain();
-                });
-    }
-
-    private void drain() {
-        paused = true;
-        enterIgnoringFailure(
-                State.DRAINING_PROPOSALS,
-                loop.within(PROPOSAL_DRAIN_TIMEOUT, region.proposer().pause()),
-                this::transfer);
-    }
-
-    private void transfer() {
-        // On a stalled disk, even the request can block.
-        CompletableFuture<Void> done = loop.offload(this::request).thenCompose(started -> started);
-        enter(
-                State.TRANSFERRING,
-                inRaft(context.electionTimeout.plus(TRANSFER_MARGIN), done),
-                () -> finish(region.state()));
+        try {
+            var drained = loop.within(PROPOSAL_DRAIN_TIMEOUT, region.proposer().pause());
+            await("DRAINING_PROPOSALS", Futures.settled(drained));
+            // On a stalled disk, even the request can block.
+            CompletableFuture<Void> done =
+                    loop.offload(this::request).thenCompose(started -> started);
+            awaitRaft(
+                    "TRANSFERRING",
+                    loop.within(context.electionTimeout.plus(TRANSFER_MARGIN), done));
+            return region.state();
+        } finally {
+            region.proposer().resume();
+        }
     }
 
     private CompletableFuture<Void> request() {
         return target == null
                 ? region.group().transferLeadership()
                 : region.group().transferLeadership(RegionDescriptors.raftPeer(target));
-    }
-
-    @Override
-    protected void cleanUp() {
-        if (paused) {
-            region.proposer().resume();
-        }
     }
 }

@@ -1,5 +1,8 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
@@ -13,10 +16,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Creates or deletes a replica on this store once the region's Raft group confirms the change. A
@@ -64,16 +64,17 @@ public final class MembershipVerifier {
      * @throws RegionException if the replica is not a member yet
      */
     public CompletableFuture<GetMembershipResponse> describe(long requestStoreId, long regionId) {
-        return submit(() -> viewOf(requestStoreId, regionId));
+        return loop.spawn(() -> viewOf(requestStoreId, regionId));
     }
 
-    private CompletableFuture<GetMembershipResponse> viewOf(long requestStoreId, long regionId) {
+    private GetMembershipResponse viewOf(long requestStoreId, long regionId) {
+        await(regions.startup());
         checkStore(requestStoreId);
         regions.checkRunning();
         RegionPeer replica = regions.find(new RegionId(regionId));
         GetMembershipResponse.Builder view = GetMembershipResponse.newBuilder();
         if (replica == null) {
-            return CompletableFuture.completedFuture(view.build());
+            return view.build();
         }
         // Read in the order in which a new peer passes the stages, so that it cannot be missed.
         Peer joining = context.joiningPeers.get(replica);
@@ -82,31 +83,27 @@ public final class MembershipVerifier {
         } else {
             view.setJoining(joining);
         }
-        return addLeaderView(replica, view)
-                .handle((_, _) -> {
-                    replica.committedVoters()
-                            .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
-                    return view.setRegion(replica.descriptor())
-                            .addAllReadSnapshots(replica.pins().protectedTimestamps())
-                            .build();
-                });
+        if (replica.isLeader()) {
+            addLeaderView(replica, view);
+        }
+        replica.committedVoters()
+                .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
+        return view.setRegion(replica.descriptor())
+                .addAllReadSnapshots(replica.pins().protectedTimestamps())
+                .build();
     }
 
-    private CompletableFuture<?> addLeaderView(
-            RegionPeer replica, GetMembershipResponse.Builder view) {
-        if (!replica.isLeader()) {
-            return CompletableFuture.completedFuture(null);
+    private void addLeaderView(RegionPeer replica, GetMembershipResponse.Builder view) {
+        var confirmed = loop.within(LEADER_CONFIRMATION_TIMEOUT, replica.group().catchUp());
+        try {
+            await(confirmed);
+            replica.group()
+                    .voters()
+                    .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
+            view.setConfirmedLeader(true);
+        } catch (RuntimeException _) {
+            // The view counts only as a follower's.
         }
-        return loop.within(LEADER_CONFIRMATION_TIMEOUT, replica.group().catchUp())
-                .thenRunAsync(
-                        () -> {
-                            replica.group()
-                                    .voters()
-                                    .forEach(voter ->
-                                            view.addVoters(RegionDescriptors.protoPeer(voter)));
-                            view.setConfirmedLeader(true);
-                        },
-                        loop);
     }
 
     /**
@@ -119,35 +116,31 @@ public final class MembershipVerifier {
      */
     public CompletableFuture<?> create(
             Region region, Peer peer, long leaderStoreId, long sizeBytes) {
-        return submit(() -> confirmAddition(region, peer, leaderStoreId, sizeBytes));
+        return loop.spawn(() -> createIfConfirmed(region, peer, leaderStoreId, sizeBytes));
     }
 
-    private CompletableFuture<?> confirmAddition(
-            Region region, Peer peer, long leaderStoreId, long sizeBytes) {
+    private void createIfConfirmed(Region region, Peer peer, long leaderStoreId, long sizeBytes) {
+        await(regions.startup());
         validate(region, peer);
         RegionPeer existing = regions.find(new RegionId(region.getId()));
         if (existing != null && existing.self().equals(peer)) {
-            return CompletableFuture.completedFuture(null);
+            return;
         }
         if (region.getEpoch().getVersion() > 1 && region.getPeersList().contains(peer)) {
-            return query(leaderStoreId, region.getId())
-                    .thenCompose(view -> createMissing(view, region.getId(), peer, leaderStoreId));
+            createMissing(region.getId(), peer, leaderStoreId);
+            return;
         }
         if (decommissioning) {
             throw new ChangeRejectedException(
                     "store %s accepts no replicas because it is being decommissioned; cancel that first"
                             .formatted(Long.toUnsignedString(storeId)));
         }
-        return query(leaderStoreId, region.getId())
-                .thenCompose(view -> {
-                    checkIsJoining(view, region, peer, leaderStoreId);
-                    Region confirmed = view.getRegion();
-                    return (existing == null
-                                    ? CompletableFuture.completedFuture(confirmed)
-                                    : confirmRemoval(existing, confirmed))
-                            .thenCompose(
-                                    _ -> lifecycle.create(confirmed, peer, sizeBytes, existing));
-                });
+        GetMembershipResponse view = query(leaderStoreId, region.getId());
+        checkIsJoining(view, region, peer, leaderStoreId);
+        if (existing != null) {
+            confirmRemoval(existing, view.getRegion());
+        }
+        await(lifecycle.create(view.getRegion(), peer, sizeBytes, existing));
     }
 
     private void checkIsJoining(
@@ -163,8 +156,8 @@ public final class MembershipVerifier {
         validate(view.getRegion(), peer);
     }
 
-    private CompletableFuture<?> createMissing(
-            GetMembershipResponse view, long regionId, Peer peer, long senderStoreId) {
+    private void createMissing(long regionId, Peer peer, long senderStoreId) {
+        GetMembershipResponse view = query(senderStoreId, regionId);
         if (view.getRegion().getId() != regionId
                 || !view.getRegion().getPeersList().contains(peer)) {
             throw new ChangeRejectedException(
@@ -174,25 +167,23 @@ public final class MembershipVerifier {
                                     Long.toUnsignedString(peer.getId())));
         }
         validate(view.getRegion(), peer);
-        return lifecycle.createMissing(view.getRegion(), peer);
+        await(lifecycle.createMissing(view.getRegion(), peer));
     }
 
-    /** Deletes a replica if a peer of {@code hint} confirms that a merge has ended its region. */
-    CompletableFuture<?> removeIfMerged(RegionPeer replica, Region hint) {
-        CompletableFuture<Boolean> merged = CompletableFuture.completedFuture(false);
-        for (Peer peer : supersedes(hint, replica) ? hint.getPeersList() : List.<Peer>of()) {
-            merged =
-                    merged.thenCompose(known ->
-                            known
-                                    ? CompletableFuture.completedFuture(true)
-                                    : query(peer.getStoreId(), hint.getId())
-                                            .thenApply(
-                                                    view -> supersedes(view.getRegion(), replica)));
+    /**
+     * Deletes a replica if a peer of {@code hint} confirms that a merge has ended its region. Call
+     * it in a procedure.
+     */
+    void removeIfMerged(RegionPeer replica, Region hint) {
+        if (!supersedes(hint, replica)) {
+            return;
         }
-        return merged.thenCompose(known ->
-                known
-                        ? lifecycle.removeMerged(replica).thenApply(_ -> true)
-                        : CompletableFuture.completedFuture(false));
+        for (Peer peer : hint.getPeersList()) {
+            if (supersedes(query(peer.getStoreId(), hint.getId()).getRegion(), replica)) {
+                await(lifecycle.removeMerged(replica));
+                return;
+            }
+        }
     }
 
     /** A region keeps its start key for as long as it exists. */
@@ -209,14 +200,15 @@ public final class MembershipVerifier {
      * @throws ChangeRejectedException if the group does not confirm the removal
      */
     public CompletableFuture<?> remove(Region reported, Peer peer) {
-        return submit(() -> removeIfConfirmed(reported, peer));
+        return loop.spawn(() -> removeIfConfirmed(reported, peer));
     }
 
-    private CompletableFuture<?> removeIfConfirmed(Region reported, Peer peer) {
+    private void removeIfConfirmed(Region reported, Peer peer) {
+        await(regions.startup());
         validate(reported, peer);
         RegionPeer replica = regions.find(new RegionId(reported.getId()));
         if (replica == null || !replica.self().equals(peer)) {
-            return CompletableFuture.completedFuture(null);
+            return;
         }
         ReplicaLifecycle.checkOmits(reported, peer);
         if (RegionEpochs.comparePeers(reported, replica.descriptor()) < 0) {
@@ -227,30 +219,29 @@ public final class MembershipVerifier {
                                     replica.id(),
                                     replica.descriptor().getEpoch().getConfVersion()));
         }
-        return confirmRemoval(replica, reported)
-                .thenCompose(confirmed -> lifecycle.remove(confirmed, peer));
+        await(lifecycle.remove(confirmRemoval(replica, reported), peer));
     }
 
     /** Returns the group's descriptor, without the replica. */
-    private CompletableFuture<Region> confirmRemoval(RegionPeer replica, Region hint) {
-        return new RemovalCheck(loop, context.otherStores, replica, hint)
-                .start()
-                .thenApply(evidence -> {
-                    if (evidence.getConfirmedLeader()) {
-                        lifecycle.markRemovalConfirmed(replica);
-                    }
-                    return evidence.getRegion();
-                });
+    @CanIgnoreReturnValue
+    private Region confirmRemoval(RegionPeer replica, Region hint) {
+        var check = new RemovalCheck(context.otherStores, replica, hint);
+        GetMembershipResponse evidence =
+                await(loop.start("RemovalCheck", replica.id(), check::run));
+        if (evidence.getConfirmedLeader()) {
+            lifecycle.markRemovalConfirmed(replica);
+        }
+        return evidence.getRegion();
     }
 
-    /** Completes on the loop, with an empty view if the store provides none. */
-    private CompletableFuture<GetMembershipResponse> query(long store, long regionId) {
-        return context.otherStores
-                .membership(store, regionId)
-                .handleAsync(
-                        (view, failure) ->
-                                failure == null ? view : GetMembershipResponse.getDefaultInstance(),
-                        loop);
+    /** Returns an empty view if the store provides none. */
+    private GetMembershipResponse query(long store, long regionId) {
+        var view = context.otherStores.membership(store, regionId);
+        try {
+            return await(view);
+        } catch (RuntimeException _) {
+            return GetMembershipResponse.getDefaultInstance();
+        }
     }
 
     private void validate(Region region, Peer peer) {
@@ -283,10 +274,5 @@ public final class MembershipVerifier {
                     "%s is %s; it must be between %d and %d"
                             .formatted(field, Long.toUnsignedString(value), min, max));
         }
-    }
-
-    private <T extends @Nullable Object> CompletableFuture<T> submit(
-            Supplier<CompletableFuture<T>> operation) {
-        return loop.submit(() -> regions.startup().thenComposeAsync(_ -> operation.get(), loop));
     }
 }

@@ -20,17 +20,18 @@ final class MergeStep extends RangeProcedure<Boolean> {
     }
 
     @Override
-    void onSynced() {
+    Boolean changeRange() {
         if (step.step() != Step.FREEZE) {
             if (region.mergePhase() == MergePhase.FROZEN) { // its leases could not be renewed
                 region.clock().recordOutageSince(engine.applyState(region.id()).regionTimeMillis());
             }
-            propose(step.step(), step, this::finish);
-        } else if (region.mergePhase() == MergePhase.NONE
-                && RegionMerge.attemptOf(descriptor).equals(step.source())) {
-            proposeWhenIdle(Step.FREEZE, step, () -> finish(true));
-        } else {
-            finish(false);
+            return propose(step.step().name(), step);
         }
+        if (region.mergePhase() != MergePhase.NONE
+                || !RegionMerge.attemptOf(descriptor).equals(step.source())) {
+            return false;
+        }
+        proposeWhenIdle("FREEZE", step);
+        return true;
     }
 }

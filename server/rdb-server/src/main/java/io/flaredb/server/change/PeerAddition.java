@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.NotCaughtUpException;
@@ -26,25 +28,12 @@ final class PeerAddition extends ConfChange {
 
     private static final int MAX_COMPACTION_ROUNDS = 10;
 
-    private enum State {
-        COMPACTING_LOG,
-        CREATING_REPLICA,
-        CATCHING_UP,
-        PROBING_STORE,
-        ABANDONING_REPLICA,
-        UPDATING_DESCRIPTOR
-    }
-
-    private int compactions;
-    private int attempts;
-    private long attemptStartNanos;
-
     PeerAddition(ChangeContext context, RegionPeer region, Region before, Peer added) {
         super(context, region, before, added);
     }
 
     @Override
-    protected void begin() {
+    Region run() {
         if (before.getPeersCount() >= MembershipVerifier.MAX_PEERS) {
             throw new IllegalArgumentException(
                     "region %s has %d replicas, which is the maximum"
@@ -52,6 +41,14 @@ final class PeerAddition extends ConfChange {
         }
         checkNotMerging(region);
         compactIfRangeChanged();
+        context.joiningPeers.put(region, peer);
+        try {
+            await("CREATING_REPLICA", context.otherStores.createReplica(before, peer));
+            addVoter();
+        } finally {
+            context.joiningPeers.remove(region);
+        }
+        return awaitDescriptor(true);
     }
 
     /**
@@ -59,44 +56,18 @@ final class PeerAddition extends ConfChange {
      * another. Once the first entry is compacted, it receives a snapshot instead.
      */
     private void compactIfRangeChanged() {
-        if (region.epochVersion() <= 1 || !region.hasCompleteLog()) {
-            createReplica();
-            return;
-        }
         // A compaction keeps the entries since the previous one, and truncates asynchronously.
-        if (compactions++ == MAX_COMPACTION_ROUNDS) {
-            throw RegionErrors.serverIsBusy(
-                    RejectionReason.CHANGE_NOT_READY,
-                    "region %s has not compacted its log since its last split or merge yet"
-                            .formatted(region.id()));
+        for (int round = 0; region.epochVersion() > 1 && region.hasCompleteLog(); round++) {
+            if (round == MAX_COMPACTION_ROUNDS) {
+                throw RegionErrors.serverIsBusy(
+                        RejectionReason.CHANGE_NOT_READY,
+                        "region %s has not compacted its log since its last split or merge yet"
+                                .formatted(region.id()));
+            }
+            var compacted =
+                    region.propose(NO_OP).thenComposeAsync(_ -> region.group().snapshot(), loop);
+            awaitRaft("COMPACTING_LOG", loop.within(LOG_TIMEOUT, compacted));
         }
-        var compacted =
-                region.propose(NO_OP).thenComposeAsync(_ -> region.group().snapshot(), loop);
-        enter(State.COMPACTING_LOG, inRaft(LOG_TIMEOUT, compacted), this::compactIfRangeChanged);
-    }
-
-    private void createReplica() {
-        context.joiningPeers.put(region, peer);
-        enter(
-                State.CREATING_REPLICA,
-                context.otherStores.createReplica(before, peer),
-                this::addVoter);
-    }
-
-    private void addVoter() {
-        checkPeersUnchanged();
-        region.checkEpochVersion(before.getEpoch().getVersion());
-        attemptStartNanos = loop.scheduler().nanoTime();
-        enter(
-                State.CATCHING_UP,
-                committed(region.group().addPeer(RegionDescriptors.raftPeer(peer))),
-                this::updateDescriptor,
-                this::onNotAdded);
-    }
-
-    private void updateDescriptor() {
-        context.joiningPeers.remove(region);
-        enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(true), this::finish);
     }
 
     /**
@@ -104,32 +75,39 @@ final class PeerAddition extends ConfChange {
      * unknown, the change may be in a log that a later leader commits, and the region would then
      * depend on a missing voter.
      */
-    private void onNotAdded(Throwable failure) {
-        long nanos = loop.scheduler().nanoTime() - attemptStartNanos;
-        attempts =
-                nanos > PROGRESS_THRESHOLD.plus(context.electionTimeout).toNanos()
-                        ? 0
-                        : attempts + 1;
-        if (!(failure.getCause() instanceof NotCaughtUpException)) {
-            fail(failure);
-        } else if (attempts == MAX_CATCH_UP_ATTEMPTS) {
-            abandon(failure);
-        } else {
-            enter(
-                    State.PROBING_STORE,
-                    context.otherStores.createReplica(before, peer),
-                    this::addVoter,
-                    _ -> abandon(failure));
+    private void addVoter() {
+        long progressNanos = PROGRESS_THRESHOLD.plus(context.electionTimeout).toNanos();
+        int attempts = 0;
+        while (true) {
+            checkPeersUnchanged();
+            region.checkEpochVersion(before.getEpoch().getVersion());
+            long startNanos = loop.scheduler().nanoTime();
+            try {
+                awaitCommit(
+                        "CATCHING_UP", region.group().addPeer(RegionDescriptors.raftPeer(peer)));
+                return;
+            } catch (RuntimeException e) {
+                if (!(e.getCause() instanceof NotCaughtUpException)) {
+                    throw e;
+                }
+                attempts =
+                        loop.scheduler().nanoTime() - startNanos > progressNanos ? 0 : attempts + 1;
+                if (attempts == MAX_CATCH_UP_ATTEMPTS || !probeStore()) {
+                    context.joiningPeers.remove(region); // or its store would keep the replica
+                    destroyReplica("ABANDONING_REPLICA", region.descriptor());
+                    throw e;
+                }
+            }
         }
     }
 
-    private void abandon(Throwable failure) {
-        context.joiningPeers.remove(region);
-        enter(State.ABANDONING_REPLICA, destroyReplica(region.descriptor()), () -> fail(failure));
-    }
-
-    @Override
-    protected void cleanUp() {
-        context.joiningPeers.remove(region);
+    /** Returns whether the new replica's store responds. */
+    private boolean probeStore() {
+        try {
+            await("PROBING_STORE", context.otherStores.createReplica(before, peer));
+            return true;
+        } catch (RuntimeException _) {
+            return false;
+        }
     }
 }

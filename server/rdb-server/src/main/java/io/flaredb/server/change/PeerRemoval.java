@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.RaftPeer;
@@ -10,7 +12,6 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaDispute;
 import java.util.List;
-import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
@@ -18,15 +19,6 @@ import java.util.stream.Collectors;
  * with NotLeader.
  */
 final class PeerRemoval extends ConfChange {
-    private enum State {
-        CHECKING_QUORUM,
-        CHECKING_SNAPSHOTS,
-        TRANSFERRING_LEADERSHIP,
-        REMOVING_VOTER,
-        UPDATING_DESCRIPTOR,
-        DESTROYING_REPLICA
-    }
-
     private final int minAlive;
 
     /** A responsive peer is removed only if {@code minAlive} others respond. */
@@ -37,23 +29,32 @@ final class PeerRemoval extends ConfChange {
     }
 
     @Override
-    protected void begin() {
-        enter(State.CHECKING_QUORUM, aliveVoters(), this::checkSnapshots);
-    }
-
-    /** An operator's removal is not postponed. */
-    private void checkSnapshots(List<Peer> alive) {
-        if (minAlive == 0 || !alive.contains(peer) || !region.pins().wasEverCut()) {
-            remove(alive);
-            return;
+    Region run() {
+        List<Peer> alive = awaitAliveVoters("CHECKING_QUORUM");
+        // An operator's removal is not postponed.
+        if (minAlive != 0 && alive.contains(peer) && region.pins().wasEverCut()) {
+            new ReadSnapshotGuard(context.otherStores).checkRemoval(before, alive, peer);
+            alive = awaitAliveVoters("CHECKING_QUORUM");
         }
-        enter(
-                State.CHECKING_SNAPSHOTS,
-                new ReadSnapshotGuard(context.otherStores).checkRemoval(before, alive, peer),
-                () -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
+        checkRedundancy(alive);
+        checkQuorumAfterRemoval(alive);
+        if (peer.equals(region.self())) {
+            var transfer = new LeaderTransfer(context, region, null).start();
+            throw RegionErrors.notLeader(
+                    region, await("TRANSFERRING_LEADERSHIP", transfer).leader());
+        }
+        checkPeersUnchanged();
+        checkQuorumWithoutSnapshots(alive);
+        awaitCommit("REMOVING_VOTER", region.group().removePeer(RegionDescriptors.raftPeer(peer)));
+        Region after = awaitDescriptor(false);
+        // An unresponsive store would delay the result. It cleans up on its own later.
+        if (alive.contains(peer)) {
+            destroyReplica("DESTROYING_REPLICA", after);
+        }
+        return after;
     }
 
-    private void remove(List<Peer> alive) {
+    private void checkRedundancy(List<Peer> alive) {
         if (minAlive != 0 && region.dispute().isOpen()) {
             throw new ChangeRejectedException(
                     "not removing the replica of region %s on store %s because the replicas differ, and it may be the right one"
@@ -64,26 +65,6 @@ final class PeerRemoval extends ConfChange {
                     "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
                             .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())));
         }
-        checkQuorumAfterRemoval(alive);
-        if (peer.equals(region.self())) {
-            enter(
-                    State.TRANSFERRING_LEADERSHIP,
-                    new LeaderTransfer(context, region, null).start(),
-                    next -> fail(RegionErrors.notLeader(region, next.leader())));
-            return;
-        }
-        checkPeersUnchanged();
-        checkQuorumWithoutSnapshots(alive);
-        // An unresponsive store would delay the result. It cleans up on its own later.
-        Consumer<Region> last = alive.contains(peer) ? this::destroy : this::finish;
-        enter(
-                State.REMOVING_VOTER,
-                committed(region.group().removePeer(RegionDescriptors.raftPeer(peer))),
-                () -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
-    }
-
-    private void destroy(Region after) {
-        enter(State.DESTROYING_REPLICA, destroyReplica(after), () -> finish(after));
     }
 
     /**

@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand.Merge;
@@ -7,8 +9,10 @@ import io.flaredb.kv.command.RaftCommand.Merge.Step;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
@@ -25,6 +29,8 @@ public final class RangeChangeCoordinator {
     private static final Duration SWEEP_INTERVAL = Duration.ofSeconds(1);
 
     private final ChangeContext context;
+    private final StorageEngine engine;
+    private final PeerRegistry regions;
     private final ChildAllocator allocator;
     private final ReplicaFlusher flusher;
     private final ReplicaReconciler reconciler;
@@ -46,10 +52,14 @@ public final class RangeChangeCoordinator {
 
     public RangeChangeCoordinator(
             ChangeContext context,
+            StorageEngine engine,
+            PeerRegistry regions,
             ChildAllocator allocator,
             ReplicaFlusher flusher,
             ReplicaReconciler reconciler) {
         this.context = context;
+        this.engine = engine;
+        this.regions = regions;
         this.allocator = allocator;
         this.flusher = flusher;
         this.reconciler = reconciler;
@@ -64,8 +74,16 @@ public final class RangeChangeCoordinator {
         context.loop.repeat(SWEEP_INTERVAL, reconciler::sweep);
     }
 
-    public ReplicaFlusher flusher() {
-        return flusher;
+    /**
+     * Completes when a replica on this store is running and durable up to an index. A leader also
+     * appends an entry, from which its followers learn the commit index. Index 0 only checks that
+     * the replica runs.
+     *
+     * @return fails with {@link ChangeRejectedException} if it has not applied that index after
+     *     five seconds
+     */
+    public CompletableFuture<?> flushReplica(RegionId id, Peer peer, long index) {
+        return flusher.flushLocal(id, peer, index);
     }
 
     /**
@@ -82,17 +100,23 @@ public final class RangeChangeCoordinator {
             RegionPeer parent, Bytes key, boolean autoMerge) {
         return context.runExclusively(
                 parent,
-                () -> new RegionSplit(context, flusher, allocator, parent, key, autoMerge).start());
+                () ->
+                        new RegionSplit(
+                                        context, engine, regions, flusher, allocator, parent, key,
+                                        autoMerge)
+                                .start());
     }
 
     /** Like {@link #merge}, but rejects a merge that would endanger a read snapshot. */
     public CompletableFuture<Region> mergeForScheduler(RegionPeer target, long sourceRegionId) {
-        return !target.pins().wasEverCut()
-                ? merge(target, sourceRegionId)
-                : context.loop.submit(() ->
-                        new ReadSnapshotGuard(context.otherStores)
-                                .checkMerge(target.descriptor(), sourceRegionId)
-                                .thenCompose(_ -> merge(target, sourceRegionId)));
+        if (!target.pins().wasEverCut()) {
+            return merge(target, sourceRegionId);
+        }
+        return context.loop.spawn(() -> {
+            new ReadSnapshotGuard(context.otherStores)
+                    .checkMerge(target.descriptor(), sourceRegionId);
+            return await(merge(target, sourceRegionId));
+        });
     }
 
     /**
@@ -109,17 +133,20 @@ public final class RangeChangeCoordinator {
         RegionId source = new RegionId(sourceRegionId);
         var merged =
                 context.runExclusively(
-                        target, () -> new RegionMerge(context, flusher, target, source).start());
+                        target,
+                        () ->
+                                new RegionMerge(context, engine, regions, flusher, target, source)
+                                        .start());
         merged.whenCompleteAsync((_, _) -> continueMerges(), context.loop); // aborts a failed one
         return merged;
     }
 
     /** Starts the steps that are due in the regions that this store leads. Loop only. */
     public void continueMerges() {
-        for (RegionPeer target : flusher.regions().all()) {
-            ApplyState state = flusher.engine().applyState(target.id());
+        for (RegionPeer target : regions.all()) {
+            ApplyState state = engine.applyState(target.id());
             MergeSource attempt = MergeSource.of(state);
-            RegionPeer source = flusher.regions().find(attempt.id());
+            RegionPeer source = regions.find(attempt.id());
             if (state.mergePhase() == MergePhase.PREPARED) {
                 startStep(
                         target,
@@ -173,7 +200,7 @@ public final class RangeChangeCoordinator {
     }
 
     private boolean tryRelease(MergeSource attempt) {
-        RegionPeer source = flusher.regions().find(attempt.id());
+        RegionPeer source = regions.find(attempt.id());
         if (source == null) {
             return false;
         }
@@ -196,8 +223,7 @@ public final class RangeChangeCoordinator {
     private void startStep(RegionPeer region, Merge step) {
         if (region.isLeader() && !context.isChanging(region)) {
             context.runExclusively(
-                            region,
-                            () -> new MergeStep(context, flusher.engine(), region, step).start())
+                            region, () -> new MergeStep(context, engine, region, step).start())
                     .thenAccept(applied -> {
                         if (applied) {
                             continueMerges();

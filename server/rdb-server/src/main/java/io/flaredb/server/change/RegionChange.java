@@ -1,10 +1,12 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeFailedException;
-import io.flaredb.server.control.Procedure;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -17,7 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** A procedure that runs on a region's leader. */
-abstract class RegionChange<R> extends Procedure<R> {
+abstract class RegionChange<R> {
 
     /** The limit on one log entry or compaction. */
     static final Duration LOG_TIMEOUT = Duration.ofSeconds(30);
@@ -26,20 +28,30 @@ abstract class RegionChange<R> extends Procedure<R> {
     private static final Duration LIVENESS_TIMEOUT = Duration.ofSeconds(90);
 
     final ChangeContext context;
+    final ControlLoop loop;
     final RegionPeer region;
 
     RegionChange(ChangeContext context, RegionPeer region) {
-        super(context.loop, region.id());
         this.context = context;
+        this.loop = context.loop;
         this.region = region;
     }
 
+    /** Starts the procedure. The result completes on the loop. Loop only. */
+    public final CompletableFuture<R> start() {
+        return loop.start(getClass().getSimpleName(), region.id(), this::run);
+    }
+
+    abstract R run();
+
     /**
-     * Fails with a region error if a Raft operation never started, and otherwise with a failed
+     * Waits for a Raft operation. Throws a region error if it never started, and otherwise a failed
      * change.
      */
-    final <T extends @Nullable Object> CompletableFuture<T> inRaft(CompletableFuture<T> operation) {
-        return operation.exceptionally(failure -> {
+    final <T extends @Nullable Object> T awaitRaft(String state, CompletableFuture<T> operation) {
+        try {
+            return await(state, operation);
+        } catch (RuntimeException failure) {
             Throwable cause = Futures.unwrap(failure);
             throw RegionErrors.of(region, cause) instanceof RegionException rejected
                     ? rejected
@@ -49,17 +61,12 @@ abstract class RegionChange<R> extends Procedure<R> {
                                     + ": "
                                     + Objects.toString(cause.getMessage(), cause.toString()),
                             cause);
-        });
+        }
     }
 
-    final <T extends @Nullable Object> CompletableFuture<T> inRaft(
-            Duration timeout, CompletableFuture<T> operation) {
-        return inRaft(loop.within(timeout, operation));
-    }
-
-    final CompletableFuture<List<Peer>> aliveVoters() {
-        return inRaft(LIVENESS_TIMEOUT, region.group().aliveVoters())
-                .thenApply(alive -> alive.stream().map(RegionDescriptors::protoPeer).toList());
+    final List<Peer> awaitAliveVoters(String state) {
+        var alive = loop.within(LIVENESS_TIMEOUT, region.group().aliveVoters());
+        return awaitRaft(state, alive).stream().map(RegionDescriptors::protoPeer).toList();
     }
 
     /**

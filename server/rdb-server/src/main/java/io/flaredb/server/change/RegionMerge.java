@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.MergeSource;
@@ -11,6 +13,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
@@ -31,36 +34,64 @@ final class RegionMerge extends RangeProcedure<Region> {
     /** The limit on each of the two waits during which the source may be frozen. */
     private static final Duration FROZEN_TIMEOUT = Duration.ofSeconds(2);
 
-    private enum State {
-        READING_SOURCE,
-        CHECKING_LEASES,
-        FLUSHING,
-        PREPARING,
-        FREEZING_SOURCE,
-        RECHECKING_LEASES,
-        FLUSHING_FROZEN,
-        COMMITTING
-    }
-
     private final StorageEngine engine;
+    private final PeerRegistry regions;
     private final ReplicaFlusher flusher;
     private final RegionId sourceId;
-    private Region right = Region.getDefaultInstance();
 
     RegionMerge(
-            ChangeContext context, ReplicaFlusher flusher, RegionPeer target, RegionId sourceId) {
+            ChangeContext context,
+            StorageEngine engine,
+            PeerRegistry regions,
+            ReplicaFlusher flusher,
+            RegionPeer target,
+            RegionId sourceId) {
         super(context, target);
-        this.engine = flusher.engine();
+        this.engine = engine;
+        this.regions = regions;
         this.flusher = flusher;
         this.sourceId = sourceId;
     }
 
     @Override
-    void onSynced() {
+    Region changeRange() {
         checkCanChange();
         checkKeepsNamespaceApart(region.range().startInclusive());
         checkKeepsNamespaceApart(region.range().endExclusive());
-        RegionPeer source = flusher.regions().find(sourceId);
+        RegionPeer source = readSource();
+        Region right = source.descriptor();
+        checkNeighbors(source, right);
+        await("CHECKING_LEASES", loop.offload(() -> checkLeases(source)));
+
+        // Finds a failed replica, and does most of the flushing, while the source still serves.
+        var flushed =
+                CompletableFuture.allOf(
+                        flusher.flushAllUnlessIdle(descriptor), flusher.flushAllUnlessIdle(right));
+        awaitReplicas("FLUSHING", flushed, FLUSH_TIMEOUT);
+
+        proposeWhenIdle("PREPARING", new Merge(Step.PREPARE, attemptOf(right)));
+        FailPoint.MERGE_PREPARED.reached();
+        var frozen = loop.until(FROZEN_TIMEOUT, () -> source.mergePhase() == MergePhase.FROZEN);
+        if (!await("FREEZING_SOURCE", frozen)
+                || source.stateMachine().bounds().version() != right.getEpoch().getVersion()) {
+            throw RegionErrors.serverIsBusy(
+                    RejectionReason.CONFLICTING_CHANGE,
+                    "region " + sourceId + " is busy with transactions or another change");
+        }
+
+        flushed = CompletableFuture.allOf(flusher.flushAll(descriptor), flusher.flushAll(right));
+        await("RECHECKING_LEASES", loop.offload(() -> checkLeases(source)));
+        awaitReplicas("FLUSHING_FROZEN", flushed, FROZEN_TIMEOUT);
+
+        FailPoint.MERGE_FROZEN.reached();
+        proposeWhenIdle("COMMITTING", new Merge(Step.COMMIT, attemptOf(right)));
+        CHANGE_LOG.log("region {}: merged with region {}", region.id(), sourceId);
+        return region.descriptor();
+    }
+
+    /** Returns the source's replica on this store, once it has caught up with its leader. */
+    private RegionPeer readSource() {
+        RegionPeer source = regions.find(sourceId);
         if (source == null) {
             throw notOnSameStores();
         }
@@ -76,61 +107,8 @@ final class RegionMerge extends RangeProcedure<Region> {
                                                     sourceId,
                                                     Futures.unwrap(failure).getMessage()));
                         });
-        awaitReplicas(State.READING_SOURCE, read, FROZEN_TIMEOUT, () -> check(source));
-    }
-
-    private void check(RegionPeer source) {
-        right = source.descriptor();
-        checkNeighbors(source);
-        enter(State.CHECKING_LEASES, loop.offload(() -> checkLeases(source)), () -> flush(source));
-    }
-
-    /** Finds a failed replica, and does most of the flushing, while the source still serves. */
-    private void flush(RegionPeer source) {
-        var flushed =
-                CompletableFuture.allOf(
-                        flusher.flushAllUnlessIdle(descriptor), flusher.flushAllUnlessIdle(right));
-        awaitReplicas(State.FLUSHING, flushed, FLUSH_TIMEOUT, () -> prepare(source));
-    }
-
-    private void prepare(RegionPeer source) {
-        proposeWhenIdle(
-                State.PREPARING,
-                new Merge(Step.PREPARE, attemptOf(right)),
-                () -> awaitFreeze(source));
-    }
-
-    private void awaitFreeze(RegionPeer source) {
-        FailPoint.MERGE_PREPARED.reached();
-        enter(
-                State.FREEZING_SOURCE,
-                loop.until(FROZEN_TIMEOUT, () -> source.mergePhase() == MergePhase.FROZEN),
-                frozen -> flushFrozen(source, frozen));
-    }
-
-    private void flushFrozen(RegionPeer source, boolean frozen) {
-        if (!frozen || source.stateMachine().bounds().version() != right.getEpoch().getVersion()) {
-            throw RegionErrors.serverIsBusy(
-                    RejectionReason.CONFLICTING_CHANGE,
-                    "region " + sourceId + " is busy with transactions or another change");
-        }
-        var flushed =
-                CompletableFuture.allOf(flusher.flushAll(descriptor), flusher.flushAll(right));
-        enter(
-                State.RECHECKING_LEASES,
-                loop.offload(() -> checkLeases(source)),
-                () -> awaitReplicas(State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
-    }
-
-    private void commit() {
-        FailPoint.MERGE_FROZEN.reached();
-        proposeWhenIdle(
-                State.COMMITTING,
-                new Merge(Step.COMMIT, attemptOf(right)),
-                () -> {
-                    CHANGE_LOG.log("region {}: merged with region {}", region.id(), sourceId);
-                    finish(region.descriptor());
-                });
+        awaitReplicas("READING_SOURCE", read, FROZEN_TIMEOUT);
+        return source;
     }
 
     private static void checkKeepsNamespaceApart(Bytes boundary) {
@@ -148,7 +126,7 @@ final class RegionMerge extends RangeProcedure<Region> {
                 source.getEpoch().getConfVersion());
     }
 
-    private void checkNeighbors(RegionPeer source) {
+    private void checkNeighbors(RegionPeer source, Region right) {
         if (descriptor.getEndKey().isEmpty()
                 || !descriptor.getEndKey().equals(right.getStartKey())) {
             throw new IllegalArgumentException(

@@ -1,12 +1,12 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.control.ChangeRejectedException;
-import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayDeque;
@@ -14,7 +14,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 
 /**
  * Searches for evidence that a replica is no longer a member. It must come from a peer in the
@@ -22,84 +21,59 @@ import java.util.concurrent.CompletableFuture;
  * gone or down, it may come from a leader that has just confirmed its leadership with a majority.
  * The only replica of a region never qualifies.
  */
-final class RemovalCheck extends Procedure<GetMembershipResponse> {
-    private enum State {
-        QUERYING_MEMBER,
-        /**
-         * The replica has no leader, and too few of the peers that it knows respond to elect one.
-         */
-        QUERYING_HINTED_LEADER
-    }
-
+final class RemovalCheck {
     private final StoreAdminClient otherStores;
     private final RegionPeer replica;
     private final Region hint;
     private final Set<Long> seen = new HashSet<>();
     private final Queue<Long> stores = new ArrayDeque<>();
-    private int absent;
 
     /** The hint is a descriptor from an untrusted source. */
-    RemovalCheck(ControlLoop loop, StoreAdminClient otherStores, RegionPeer replica, Region hint) {
-        super(loop, replica.id());
+    RemovalCheck(StoreAdminClient otherStores, RegionPeer replica, Region hint) {
+
         this.otherStores = otherStores;
         this.replica = replica;
         this.hint = hint;
     }
 
-    @Override
-    protected void begin() {
+    /** Returns the view that is the evidence. Call it in a procedure. */
+    GetMembershipResponse run() {
         seen.add(replica.self().getStoreId());
         enqueue(replica.descriptor().getPeersList());
         enqueue(replica.committedVoters().stream().map(RegionDescriptors::protoPeer).toList());
 
-        queryMember();
-    }
-
-    private void queryMember() {
-        if (!stores.isEmpty()) {
-            enter(
-                    State.QUERYING_MEMBER,
-                    queryNext(),
-                    this::onMemberView,
-                    _ -> onMemberView(GetMembershipResponse.getDefaultInstance()));
-            return;
+        int absent = 0;
+        while (!stores.isEmpty()) {
+            GetMembershipResponse view = queryNext("QUERYING_MEMBER");
+            if (showsRemoval(view)) {
+                return view;
+            }
+            absent += view.hasRegion() ? 0 : 1;
+            enqueue(view.getRegion().getPeersList());
         }
+        // The replica has no leader, and too few of the peers that it knows respond to elect one.
         if (2 * absent >= seen.size() && replica.state().leader() == null) {
             enqueue(hint.getPeersList());
         }
-        queryHint();
-    }
-
-    private void onMemberView(GetMembershipResponse view) {
-        if (showsRemoval(view)) {
-            finish(view);
-        } else {
-            absent += view.hasRegion() ? 0 : 1;
-            enqueue(view.getRegion().getPeersList());
-            queryMember();
+        while (!stores.isEmpty()) {
+            GetMembershipResponse view = queryNext("QUERYING_HINTED_LEADER");
+            if (view.getConfirmedLeader() && showsRemoval(view)) {
+                return view;
+            }
         }
+        throw new ChangeRejectedException(
+                "keeping peer %s of region %s because no other replica confirms its removal"
+                        .formatted(Long.toUnsignedString(replica.self().getId()), replica.id()));
     }
 
-    private void queryHint() {
-        if (stores.isEmpty()) {
-            throw new ChangeRejectedException(
-                    "keeping peer %s of region %s because no other replica confirms its removal"
-                            .formatted(
-                                    Long.toUnsignedString(replica.self().getId()), replica.id()));
+    /** Returns an empty view if the store provides none. */
+    private GetMembershipResponse queryNext(String state) {
+        var view = otherStores.membership(stores.remove(), replica.id().value());
+        try {
+            return await(state, view);
+        } catch (RuntimeException _) {
+            return GetMembershipResponse.getDefaultInstance();
         }
-        enter(State.QUERYING_HINTED_LEADER, queryNext(), this::onHintedView, _ -> queryHint());
-    }
-
-    private void onHintedView(GetMembershipResponse view) {
-        if (view.getConfirmedLeader() && showsRemoval(view)) {
-            finish(view);
-        } else {
-            queryHint();
-        }
-    }
-
-    private CompletableFuture<GetMembershipResponse> queryNext() {
-        return otherStores.membership(stores.remove(), replica.id().value());
     }
 
     private void enqueue(List<Peer> peers) {

@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ChangeRejectedException;
@@ -15,38 +17,41 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Makes the replicas of a region apply and flush their logs up to an index. Thread-safe. */
-public record ReplicaFlusher(
-        ControlLoop loop,
-        StorageEngine engine,
-        long storeId,
-        PeerRegistry regions,
-        StoreAdminClient otherStores) {
+public final class ReplicaFlusher {
     private static final Duration APPLY_TIMEOUT = Duration.ofSeconds(5);
 
-    /**
-     * Completes when a replica on this store is running and durable up to an index. A leader also
-     * appends an entry, from which its followers learn the commit index. Index 0 only checks that
-     * the replica runs.
-     *
-     * @return fails with {@link ChangeRejectedException} if it has not applied that index after
-     *     five seconds
-     */
-    public CompletableFuture<Void> flushLocal(RegionId id, Peer peer, long index) {
-        return loop.submit(
-                        () -> {
-                            RegionPeer replica = regions.find(id);
-                            if (replica != null && index != 0) {
-                                replica.proposer().announceCommit();
-                            }
-                            return loop.until(APPLY_TIMEOUT, () -> hasApplied(id, peer, index));
-                        })
-                .thenCompose(applied -> {
-                    if (!applied) {
-                        throw new ChangeRejectedException(
-                                "the replica of region " + id + " is missing or lagging");
-                    }
-                    return loop.offload(() -> engine.replicas().flush(id, index));
-                });
+    private final ControlLoop loop;
+    private final StorageEngine engine;
+    private final long storeId;
+    private final PeerRegistry regions;
+    private final StoreAdminClient otherStores;
+
+    public ReplicaFlusher(
+            ControlLoop loop,
+            StorageEngine engine,
+            long storeId,
+            PeerRegistry regions,
+            StoreAdminClient otherStores) {
+        this.loop = loop;
+        this.engine = engine;
+        this.storeId = storeId;
+        this.regions = regions;
+        this.otherStores = otherStores;
+    }
+
+    /** Implements {@link RangeChangeCoordinator#flushReplica}. */
+    CompletableFuture<?> flushLocal(RegionId id, Peer peer, long index) {
+        return loop.spawn(() -> {
+            RegionPeer replica = regions.find(id);
+            if (replica != null && index != 0) {
+                replica.proposer().announceCommit();
+            }
+            if (!await(loop.until(APPLY_TIMEOUT, () -> hasApplied(id, peer, index)))) {
+                throw new ChangeRejectedException(
+                        "the replica of region " + id + " is missing or lagging");
+            }
+            await(loop.offload(() -> engine.replicas().flush(id, index)));
+        });
     }
 
     private boolean hasApplied(RegionId id, Peer peer, long index) {

@@ -1,5 +1,7 @@
 package io.flaredb.server.change;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
@@ -18,7 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -119,43 +121,36 @@ public final class ReplicaReconciler {
                 .forEach((store, peers) -> startFor(store, peers, this::createIfMissing));
     }
 
-    private CompletableFuture<?> removeIfMerged(RegionPeer replica) {
-        return loop.offload(() -> routes.apply(replica.range().startInclusive()))
-                .thenComposeAsync(
-                        hint -> verifier.removeIfMerged(replica, hint.orElse(replica.descriptor())),
-                        loop);
+    private void removeIfMerged(RegionPeer replica) {
+        var hint = await(loop.offload(() -> routes.apply(replica.range().startInclusive())));
+        verifier.removeIfMerged(replica, hint.orElse(replica.descriptor()));
     }
 
-    /** Fails if the store is unreachable, which skips its other peers. */
-    private CompletableFuture<?> createIfMissing(Map.Entry<Peer, Region> silent) {
-        return storeAdmin
-                .createReplica(silent.getValue(), silent.getKey())
-                .handleAsync(
-                        (_, failure) -> {
-                            if (failure != null && !storeAdmin.hasResponded(failure)) {
-                                throw new CompletionException(Futures.unwrap(failure));
-                            }
-                            return failure == null && existing.add(silent.getKey());
-                        },
-                        loop);
+    /** Throws if the store is unreachable, which skips its other peers. */
+    private void createIfMissing(Map.Entry<Peer, Region> silent) {
+        var created = storeAdmin.createReplica(silent.getValue(), silent.getKey());
+        try {
+            await(created);
+            existing.add(silent.getKey());
+        } catch (RuntimeException e) {
+            if (!storeAdmin.hasResponded(e)) {
+                throw e;
+            }
+        }
     }
 
-    /** Handles the items in sequence, unless earlier work for the store is still in flight. */
-    private <T> void startFor(
-            long store, Collection<T> items, Function<T, CompletableFuture<?>> work) {
+    /** Handles the items in one procedure, unless earlier work for the store is still in flight. */
+    private <T> void startFor(long store, Collection<T> items, Consumer<T> work) {
         if (!busyStores.add(store)) {
             return;
         }
-        CompletableFuture<?> done = CompletableFuture.completedFuture(null);
-        for (T item : items) {
-            done = done.thenComposeAsync(_ -> work.apply(item), loop);
-        }
-        done.whenCompleteAsync(
-                (_, failure) -> {
-                    busyStores.remove(store);
-                    logFailure(failure);
-                },
-                loop);
+        loop.spawn(() -> items.forEach(work))
+                .whenCompleteAsync(
+                        (_, failure) -> {
+                            busyStores.remove(store);
+                            logFailure(failure);
+                        },
+                        loop);
     }
 
     /** An unavailable or removed store is expected, and the health check reports it. */

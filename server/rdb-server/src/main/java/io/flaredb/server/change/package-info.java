@@ -1,6 +1,6 @@
 /**
- * Configuration changes, leadership transfers, splits and merges. Each is a {@link
- * io.flaredb.server.control.Procedure} on the store's control loop.
+ * Configuration changes, leadership transfers, splits and merges. Each is a procedure on the
+ * store's control loop.
  */
 @NullMarked
 package io.flaredb.server.change;

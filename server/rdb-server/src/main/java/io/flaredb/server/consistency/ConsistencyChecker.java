@@ -135,7 +135,11 @@ public final class ConsistencyChecker {
         regions.observeChecksums(
                 (replica, result) -> loop.execute(() -> onChecksum(replica, result)));
         regions.setExportCheck((replica, receiverStoreId) ->
-                loop.submit(() -> new ExportCheck(loop, replica, receiverStoreId, this).start()));
+                loop.submit(() ->
+                        loop.start(
+                                "ExportCheck",
+                                replica.id(),
+                                new ExportCheck(loop, replica, receiverStoreId, this)::run)));
         loop.schedule(REQUEST_INTERVAL, this::checkNextReplica);
     }
 
@@ -286,14 +290,15 @@ public final class ConsistencyChecker {
         attemptNanos.put(replica.id(), loop.scheduler().nanoTime());
         CompletableFuture<Verdict> verdict = comparisons.get(own);
         if (verdict == null) {
-            verdict =
+            var comparison =
                     new ReplicaComparison(
-                                    loop,
-                                    otherStores,
-                                    replica,
-                                    own,
-                                    peer -> onDiffering(replica, own, peer))
-                            .start()
+                            loop,
+                            otherStores,
+                            replica,
+                            own,
+                            peer -> onDiffering(replica, own, peer));
+            verdict =
+                    loop.start("ReplicaComparison", replica.id(), comparison::run)
                             .thenApply(outcome -> {
                                 onCompared(replica, own, outcome);
                                 saveDisputes();

@@ -1,17 +1,19 @@
 package io.flaredb.server.consistency;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.consistency.ReplicaComparison.Verdict;
 import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
@@ -23,7 +25,7 @@ import org.slf4j.event.Level;
  * therefore also sent if no check is possible, but that copy does not count in comparisons until a
  * later check confirms it. The result is whether the replica is confirmed.
  */
-final class ExportCheck extends Procedure<Boolean> {
+final class ExportCheck {
     private static final LogBurstLimiter UNCHECKED_LOG =
             new LogBurstLimiter(
                     LoggerFactory.getLogger(ExportCheck.class), Level.INFO, "unchecked snapshots");
@@ -39,10 +41,7 @@ final class ExportCheck extends Procedure<Boolean> {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
-    private enum State {
-        CHECKING
-    }
-
+    private final ControlLoop loop;
     private final RegionPeer replica;
     private final long receiverStoreId;
     private final ConsistencyChecker checker;
@@ -57,23 +56,32 @@ final class ExportCheck extends Procedure<Boolean> {
             RegionPeer replica,
             long receiverStoreId,
             ConsistencyChecker checker) {
-        super(loop, replica.id());
+        this.loop = loop;
         this.replica = replica;
         this.receiverStoreId = receiverStoreId;
         this.checker = checker;
     }
 
-    @Override
-    protected void begin() {
+    /**
+     * Polls, because the quorum can be lost at any step, and nothing signals that. Call it in a
+     * procedure.
+     */
+    boolean run() {
         restartCommitTimeout();
-        poll();
+        while (true) {
+            poll();
+            try {
+                return await("CHECKING", loop.within(POLL_INTERVAL, isConfirmed));
+            } catch (CompletionException _) {
+                // The interval has elapsed.
+            }
+        }
     }
 
     private void restartCommitTimeout() {
         commitDeadlineNanos = loop.scheduler().nanoTime() + COMMIT_TIMEOUT.toNanos();
     }
 
-    /** Polls, because the quorum can be lost at any step, and nothing signals that. */
     private void poll() {
         boolean isExhausted =
                 committedChecks == MAX_CHECKS
@@ -92,11 +100,6 @@ final class ExportCheck extends Procedure<Boolean> {
                     Futures.started(() -> checker.request(replica))
                             .thenAcceptAsync(this::compare, loop);
         }
-        enter(
-                State.CHECKING,
-                loop.within(POLL_INTERVAL, isConfirmed),
-                this::finish,
-                timeout -> poll());
     }
 
     /** A frozen region applies no check. */

@@ -1,5 +1,6 @@
 package io.flaredb.server.consistency;
 
+import static io.flaredb.server.control.Coroutine.await;
 import static java.util.Objects.requireNonNull;
 import static java.util.function.Predicate.not;
 
@@ -8,7 +9,6 @@ import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -26,11 +26,7 @@ import org.jspecify.annotations.Nullable;
  * <p>An unchecked copy would repeat the damage of its source, so it can contradict a peer, but does
  * not count towards a majority.
  */
-final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
-    private enum State {
-        FETCHING
-    }
-
+final class ReplicaComparison {
     /** The relation of the replica's checksum to the others. */
     enum Verdict {
         /** A majority has the same checksum, or all peers have. */
@@ -53,6 +49,7 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
      */
     record Outcome(Verdict verdict, List<Peer> differing, List<Peer> uncheckedCopies) {}
 
+    private final ControlLoop loop;
     private final StoreAdminClient otherStores;
     private final ChecksumResults.Result own;
     private final RegionPeer replica;
@@ -72,7 +69,7 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
             RegionPeer replica,
             ChecksumResults.Result own,
             Consumer<Peer> onDiffering) {
-        super(loop, replica.id());
+        this.loop = loop;
         this.otherStores = otherStores;
         this.replica = replica;
         this.own = own;
@@ -82,11 +79,10 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
 
     /**
      * Asks all peers at once, because one that is behind may take long to respond. A leader skips
-     * those that miss its heartbeats, because a snapshot may be waiting for the verdict.
+     * those that miss its heartbeats, because a snapshot may be waiting for the verdict. Call it in
+     * a procedure.
      */
-    @Override
-    protected void begin() {
-        enter(State.FETCHING, outcome, this::finish);
+    Outcome run() {
         onResponse(replica.self(), own.toResponse());
         List<Long> unresponsive = replica.unresponsivePeerIds();
         for (Peer peer : peers) {
@@ -99,6 +95,7 @@ final class ReplicaComparison extends Procedure<ReplicaComparison.Outcome> {
                 outcome.thenRun(() -> call.cancel(false));
             }
         }
+        return await("FETCHING", outcome);
     }
 
     /** Counts a peer's response, which is null if the call has failed. */

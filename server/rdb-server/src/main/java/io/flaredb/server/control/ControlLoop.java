@@ -4,7 +4,9 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.storage.RegionId;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -26,7 +28,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs a store's control decisions one event at a time, like the event queue of Kafka's controller.
- * State that only events use needs no lock.
+ * State that only events use needs no lock. An operation with several steps is a procedure:
+ * sequential code that a {@link Coroutine} runs as a series of events.
  *
  * <p>An event must not wait for the disk or the network, because that would delay every region; see
  * {@link #offload}. The sources of events bound the queue: administrative calls are limited, a
@@ -41,6 +44,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
     private final TaskScheduler scheduler;
     private final ScheduledExecutorService thread;
     private final Executor workers;
+    private final Executor procedureThreads;
+    private final Set<Coroutine<?>> suspended = new HashSet<>(); // loop only
     private final Consumer<Throwable> onFatal;
     private final LogRateLimiter failureLog = new LogRateLimiter();
     private final Set<CompletableFuture<?>> submitted = ConcurrentHashMap.newKeySet();
@@ -49,7 +54,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
             new CoalescingTrigger(
                     event -> schedule(RECHECK_DELAY, event), () -> waiters.forEach(Waiter::check));
     private final AtomicLong handledEvents = new AtomicLong();
-    private volatile Consumer<Procedure.Transition> observer = each -> log.debug("{}", each);
+    private volatile Consumer<Transition> observer = each -> log.debug("{}", each);
     private volatile boolean closed;
 
     private record Waiter(BooleanSupplier condition, CompletableFuture<Boolean> met) {
@@ -73,6 +78,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
         this.scheduler = scheduler;
         this.thread = scheduler.newSerialExecutor(name);
         this.workers = scheduler.virtualThreads(name + "-worker");
+        this.procedureThreads = scheduler.virtualThreads(name + "-procedure");
     }
 
     public TaskScheduler scheduler() {
@@ -133,6 +139,52 @@ public final class ControlLoop implements Executor, AutoCloseable {
             failSubmitted();
         }
         return result;
+    }
+
+    /**
+     * Runs a procedure until it first waits, and reports its transitions. Its state is not
+     * persisted: after a crash, the replicated state decides what happens next. Loop only.
+     *
+     * @return completes on the loop
+     * @throws OutOfMemoryError if its thread cannot start
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> start(
+            String name, @Nullable RegionId region, Supplier<T> body) {
+        return new Coroutine<T>(this, name, region).start(procedureThreads, body);
+    }
+
+    /** Starts a procedure that reports no transitions. Loop only. */
+    public <T extends @Nullable Object> CompletableFuture<T> start(Supplier<T> body) {
+        return start("", null, body);
+    }
+
+    /**
+     * Queues the start of a procedure, from any thread. The result is like that of {@link #submit}.
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> spawn(Supplier<T> body) {
+        return submit(() -> start(body));
+    }
+
+    public CompletableFuture<?> spawn(Runnable body) {
+        return spawn(() -> {
+            body.run();
+            return true;
+        });
+    }
+
+    void setSuspended(Coroutine<?> procedure, boolean isSuspended) {
+        if (isSuspended) {
+            suspended.add(procedure);
+        } else {
+            suspended.remove(procedure);
+        }
+    }
+
+    /** Returns a future that completes on the loop after a delay. */
+    public CompletableFuture<?> after(Duration delay) {
+        CompletableFuture<Boolean> elapsed = new CompletableFuture<>();
+        schedule(delay, () -> elapsed.complete(true));
+        return elapsed;
     }
 
     /** Runs blocking work on another thread. */
@@ -198,11 +250,11 @@ public final class ControlLoop implements Executor, AutoCloseable {
     }
 
     /** Sends the transitions of all procedures to an observer instead of the debug log. */
-    public void observe(Consumer<Procedure.Transition> value) {
+    public void observe(Consumer<Transition> value) {
         observer = value;
     }
 
-    void report(Procedure.Transition transition) {
+    void report(Transition transition) {
         observer.accept(transition);
     }
 
@@ -213,14 +265,17 @@ public final class ControlLoop implements Executor, AutoCloseable {
     }
 
     /**
-     * Waits for the running event, and drops all others. Procedures end as they would in a crash.
-     * Idempotent.
+     * Waits for the running event, and drops all others. Procedures take no further step, as in a
+     * crash, and their threads end. Idempotent.
      */
     @Override
     public void close() {
         closed = true;
         if (!thread.isShutdown()) {
-            thread.execute(thread::shutdownNow); // from here, it would interrupt the running event
+            thread.execute(() -> {
+                List.copyOf(suspended).forEach(Coroutine::stop);
+                thread.shutdownNow(); // from another thread, it would interrupt the running event
+            });
         }
         thread.close();
         failSubmitted();

@@ -1,7 +1,4 @@
-/**
- * The event loop that owns a store's control state, and the base class of the state machines that
- * run on it.
- */
+/** The event loop that owns a store's control state, and the coroutines that run its procedures. */
 @NullMarked
 package io.flaredb.server.control;
 

@@ -159,7 +159,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
                     "too many snapshots are being renewed or released");
         }
         CompletableFuture<Boolean> lost =
-                earlier == null ? loop.submit(() -> execute(update)) : earlier.result();
+                earlier == null ? loop.spawn(() -> execute(update)) : earlier.result();
         updates.put(update, pending(lost));
         return Futures.always(orBusy(lost, range), () -> removeIfDone(update))
                 .thenApply(value -> SnapshotUpdateResponse.newBuilder().setLost(value).build());
@@ -171,12 +171,13 @@ public final class SnapshotCoordinator implements AutoCloseable {
     }
 
     /** Returns whether a renewal found the snapshot lost. */
-    private CompletableFuture<Boolean> execute(Update update) {
+    private boolean execute(Update update) {
         var protocol = new SnapshotProtocol(cluster.get(), update.range());
-        return update.release()
-                ? Futures.thenReturn(protocol.release(update.timestamp(), update.handle()), false)
-                : protocol.renew(update.timestamp(), update.handle())
-                        .thenApply(renewed -> !renewed);
+        if (update.release()) {
+            protocol.release(update.timestamp(), update.handle());
+            return false;
+        }
+        return !protocol.renew(update.timestamp(), update.handle());
     }
 
     private void cutWhileRequested(KeyRange range) {
@@ -191,8 +192,9 @@ public final class SnapshotCoordinator implements AutoCloseable {
             }
         }
         var protocol = new SnapshotProtocol(cluster.get(), range);
-        var cut = new SnapshotCut(loop, first.id(), protocol, () -> waitingResults(range));
-        Futures.whenEnded(cut.start(), failure -> onAttemptEnded(range, failure));
+        var cut = new SnapshotCut(loop, protocol, () -> waitingResults(range));
+        var attempt = Futures.started(() -> loop.start("SnapshotCut", first.id(), cut::run));
+        Futures.whenEnded(attempt, failure -> onAttemptEnded(range, failure));
     }
 
     private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {

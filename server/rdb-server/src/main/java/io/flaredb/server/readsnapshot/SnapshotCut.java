@@ -1,5 +1,6 @@
 package io.flaredb.server.readsnapshot;
 
+import static io.flaredb.server.control.Coroutine.await;
 import static io.flaredb.server.readsnapshot.SnapshotProtocol.request;
 
 import io.flaredb.bytes.Bytes;
@@ -10,8 +11,6 @@ import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
-import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,28 +19,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
 
-/**
- * One attempt to open a snapshot. Each step is one message per store. The result is the timestamp.
- */
-final class SnapshotCut extends Procedure<Long> {
-    private enum State {
-        LOCATING,
-        RATE_LIMITING,
-        CHECKING_ORACLE,
-        PREPARING,
-        DRAINING,
-        HOLDING,
-        ALLOCATING_TIMESTAMP,
-        CUTTING
-    }
-
+/** One attempt to open a snapshot. Each step is one message per store. */
+final class SnapshotCut {
+    private final ControlLoop loop;
     private final SnapshotProtocol protocol;
     private final Supplier<Map<SnapshotHandle, CompletableFuture<Long>>> waiting;
     private final List<Bytes> stores = new ArrayList<>();
     private List<Long> holdIds = List.of(); // in the order of the stores
     private int delayMillis;
-    private long timestamp;
-    private boolean succeeded;
 
     /**
      * The requests that are {@code waiting} when the writes pause share the cut, which completes
@@ -49,82 +34,52 @@ final class SnapshotCut extends Procedure<Long> {
      */
     SnapshotCut(
             ControlLoop loop,
-            RegionId first,
             SnapshotProtocol protocol,
             Supplier<Map<SnapshotHandle, CompletableFuture<Long>>> waiting) {
-        super(loop, first);
+        this.loop = loop;
         this.protocol = protocol;
         this.waiting = waiting;
     }
 
-    @Override
-    protected void begin() {
-        enter(
-                State.LOCATING,
-                protocol.locate((key, response) -> {
-                    stores.add(key);
-                    delayMillis = Math.max(delayMillis, response.getDelayMs());
-                }),
-                this::limitRate);
-    }
-
-    private void limitRate() {
-        CompletableFuture<Boolean> allowed = new CompletableFuture<>();
-        loop.schedule(Duration.ofMillis(delayMillis), () -> allowed.complete(true));
-        enter(
-                State.RATE_LIMITING,
-                allowed,
-                () -> enter(State.CHECKING_ORACLE, protocol.timestamp(), this::prepare));
-    }
-
-    private void prepare() {
-        enter(
-                State.PREPARING,
-                broadcast(request(Step.STEP_PREPARE)),
-                prepared -> {
-                    holdIds = prepared.stream().map(SnapshotStepResponse::getHoldId).toList();
-                    enter(State.DRAINING, broadcast(request(Step.STEP_DRAIN)), this::hold);
-                });
-    }
-
-    private void hold(List<SnapshotStepResponse> drained) {
-        protocol.checkCoverage(drained);
-        Map<SnapshotHandle, CompletableFuture<Long>> sharing = waiting.get();
-        if (sharing.isEmpty()) {
-            throw new ChangeRejectedException("its client has stopped waiting", null);
+    /** Returns the snapshot's timestamp. Call it in a procedure. */
+    long run() {
+        protocol.locate(this::addStore);
+        await("RATE_LIMITING", loop.after(Duration.ofMillis(delayMillis)));
+        await("CHECKING_ORACLE", protocol.timestamp());
+        var prepared = await("PREPARING", broadcast(request(Step.STEP_PREPARE)));
+        holdIds = prepared.stream().map(SnapshotStepResponse::getHoldId).toList();
+        long timestamp = 0;
+        try {
+            protocol.checkCoverage(await("DRAINING", broadcast(request(Step.STEP_DRAIN))));
+            Map<SnapshotHandle, CompletableFuture<Long>> sharing = waiting.get();
+            if (sharing.isEmpty()) {
+                throw new ChangeRejectedException("its client has stopped waiting");
+            }
+            await("HOLDING", broadcast(request(Step.STEP_HOLD)));
+            timestamp = await("ALLOCATING_TIMESTAMP", protocol.timestamp());
+            await("CUTTING", broadcast(request(Step.STEP_CUT, timestamp, sharing.keySet())));
+            for (CompletableFuture<Long> each : sharing.values()) {
+                each.complete(timestamp);
+            }
+            return timestamp;
+        } catch (RuntimeException | Error e) {
+            abort(timestamp);
+            throw e;
         }
-        enter(
-                State.HOLDING,
-                broadcast(request(Step.STEP_HOLD)),
-                () ->
-                        enter(
-                                State.ALLOCATING_TIMESTAMP,
-                                protocol.timestamp(),
-                                allocated -> cut(allocated, sharing)));
     }
 
-    private void cut(long allocated, Map<SnapshotHandle, CompletableFuture<Long>> sharing) {
-        timestamp = allocated;
-        enter(
-                State.CUTTING,
-                broadcast(request(Step.STEP_CUT, timestamp, sharing.keySet())),
-                () -> {
-                    succeeded = true;
-                    sharing.values().forEach(each -> each.complete(timestamp));
-                    finish(timestamp);
-                });
+    private void addStore(Bytes key, SnapshotStepResponse located) {
+        stores.add(key);
+        delayMillis = Math.max(delayMillis, located.getDelayMs());
     }
 
     /** Does not wait, because holds and pins also end by themselves. */
-    @Override
-    protected void cleanUp() {
-        if (succeeded || holdIds.isEmpty()) {
-            return;
-        }
+    private void abort(long timestamp) {
         var aborted = Futures.forEach(sendToAll(request(Step.STEP_ABORT)), sent -> sent);
         if (timestamp != 0) {
             var everyHandle = new SnapshotHandle("", 0, 0, false);
-            Futures.always(aborted, () -> protocol.release(timestamp, everyHandle));
+            Futures.always(
+                    aborted, () -> loop.spawn(() -> protocol.release(timestamp, everyHandle)));
         }
     }
 
@@ -134,7 +89,7 @@ final class SnapshotCut extends Procedure<Long> {
         var sent = sendToAll(step);
         var all =
                 CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new))
-                        .thenApply(_ -> sent.stream().map(CompletableFuture::join).toList());
+                        .thenApply(_ -> sent.stream().map(CompletableFuture::resultNow).toList());
         for (var each : sent) {
             each.handle((_, failure) -> failure != null && all.completeExceptionally(failure));
         }

@@ -1,5 +1,8 @@
 package io.flaredb.server.readsnapshot;
 
+import static io.flaredb.server.control.Coroutine.await;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.snapshot.SnapshotLostException;
@@ -22,12 +25,12 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.BiConsumer;
 
 /**
  * Sends the steps of the snapshot protocol to the stores that lead the regions of a range. A store
- * is addressed by a key of one of those regions. Never blocks. Thread-safe.
+ * is addressed by a key of one of those regions. The methods that return no future must run in a
+ * procedure.
  */
 final class SnapshotProtocol {
     /**
@@ -52,26 +55,20 @@ final class SnapshotProtocol {
      *
      * @param onStore receives a key that selects the store, and the store's response
      */
-    CompletableFuture<?> locate(BiConsumer<Bytes, SnapshotStepResponse> onStore) {
-        return locate(new KeyRangeSet(), onStore);
+    void locate(BiConsumer<Bytes, SnapshotStepResponse> onStore) {
+        locate(new KeyRangeSet(), onStore);
     }
 
-    private CompletableFuture<?> locate(
-            KeyRangeSet found, BiConsumer<Bytes, SnapshotStepResponse> onStore) {
-        List<KeyRange> gaps = found.gapsIn(range);
-        if (gaps.isEmpty()) {
-            return CompletableFuture.completedFuture(true);
+    private void locate(KeyRangeSet found, BiConsumer<Bytes, SnapshotStepResponse> onStore) {
+        for (var gaps = found.gapsIn(range); !gaps.isEmpty(); gaps = found.gapsIn(range)) {
+            Bytes key = gaps.getFirst().startInclusive();
+            SnapshotStepResponse response = await("LOCATING", send(key, request(Step.STEP_LOCATE)));
+            response.getRangesList().forEach(each -> found.add(rangeOf(each)));
+            if (!found.contains(key)) {
+                throw regionsChanged();
+            }
+            onStore.accept(key, response);
         }
-        Bytes key = gaps.getFirst().startInclusive();
-        return send(key, request(Step.STEP_LOCATE))
-                .thenCompose(response -> {
-                    response.getRangesList().forEach(each -> found.add(rangeOf(each)));
-                    if (!found.contains(key)) {
-                        throw regionsChanged();
-                    }
-                    onStore.accept(key, response);
-                    return locate(found, onStore);
-                });
     }
 
     /** Throws unless the responses cover each key of the range exactly once. */
@@ -94,56 +91,44 @@ final class SnapshotProtocol {
         }
     }
 
-    /** Renews a handle. The result is false if some region no longer has it. */
-    CompletableFuture<Boolean> renew(long timestamp, SnapshotHandle handle) {
-        List<SnapshotStepResponse> responses = new CopyOnWriteArrayList<>();
-        var renewal = request(Step.STEP_RENEW, timestamp, List.of(handle));
+    /** Renews a handle. Returns false if some region no longer has it. */
+    boolean renew(long timestamp, SnapshotHandle handle) {
         var probe = request(Step.STEP_PROBE, timestamp, List.of(handle));
-        return Futures.after(
-                        update(renewal, responses, MAX_UPDATE_ROUNDS),
-                        () -> probe(responses, probe))
-                .exceptionallyCompose(failure ->
-                        Futures.unwrap(failure) instanceof SnapshotLostException
-                                ? CompletableFuture.completedFuture(false)
-                                : CompletableFuture.failedFuture(failure));
-    }
-
-    /** A leader that has restarted cannot know whether its followers have the handle. */
-    private CompletableFuture<Boolean> probe(
-            List<SnapshotStepResponse> responses, SnapshotStepRequest.Builder probe) {
-        CompletableFuture<?> done = CompletableFuture.completedFuture(true);
-        for (SnapshotStepResponse response : responses) {
-            for (ScannedRange part : response.getUnpinnedList()) {
-                done = Futures.after(done, () -> send(rangeOf(part).startInclusive(), probe));
+        try {
+            for (var response : update(request(Step.STEP_RENEW, timestamp, List.of(handle)))) {
+                // A leader that has restarted cannot know whether its followers have the handle.
+                for (ScannedRange part : response.getUnpinnedList()) {
+                    await(send(rangeOf(part).startInclusive(), probe));
+                }
             }
+            return true;
+        } catch (SnapshotLostException _) {
+            return false;
         }
-        return Futures.thenReturn(done, true);
     }
 
-    CompletableFuture<?> release(long timestamp, SnapshotHandle handle) {
-        return update(
-                request(Step.STEP_RELEASE, timestamp, List.of(handle)),
-                new CopyOnWriteArrayList<>(),
-                MAX_UPDATE_ROUNDS);
+    void release(long timestamp, SnapshotHandle handle) {
+        update(request(Step.STEP_RELEASE, timestamp, List.of(handle)));
     }
 
-    /** Repeats an update for the regions that changed while it ran. */
-    private CompletableFuture<?> update(
-            SnapshotStepRequest.Builder step, List<SnapshotStepResponse> responses, int rounds) {
-        KeyRangeSet updated = new KeyRangeSet();
-        responses.forEach(
-                response -> response.getRangesList().forEach(each -> updated.add(rangeOf(each))));
-        if (updated.gapsIn(range).isEmpty()) {
-            return CompletableFuture.completedFuture(true);
+    /** Sends a step to all stores, and repeats it for the regions that changed meanwhile. */
+    @CanIgnoreReturnValue
+    private List<SnapshotStepResponse> update(SnapshotStepRequest.Builder step) {
+        List<CompletableFuture<SnapshotStepResponse>> sent = new ArrayList<>();
+        for (int round = 0; ; round++) {
+            var responses = sent.stream().map(CompletableFuture::resultNow).toList();
+            KeyRangeSet updated = new KeyRangeSet();
+            responses.forEach(response ->
+                    response.getRangesList().forEach(each -> updated.add(rangeOf(each))));
+            if (updated.gapsIn(range).isEmpty()) {
+                return responses;
+            }
+            if (round == MAX_UPDATE_ROUNDS) {
+                throw regionsChanged();
+            }
+            locate(updated, (key, _) -> sent.add(send(key, step)));
+            await(Futures.forEach(sent, each -> each));
         }
-        if (rounds == 0) {
-            throw regionsChanged();
-        }
-        List<CompletableFuture<?>> sent = new ArrayList<>();
-        var located =
-                locate(updated, (key, _) -> sent.add(send(key, step).thenAccept(responses::add)));
-        var received = Futures.after(located, () -> Futures.forEach(sent, each -> each));
-        return Futures.after(received, () -> update(step, responses, rounds - 1));
     }
 
     CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {

@@ -1,5 +1,7 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
@@ -8,7 +10,6 @@ import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
@@ -57,7 +58,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
     private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
     private final Set<RegionPeer> confirmedRemovals = new HashSet<>();
     private final Set<RegionPeer> queued = new HashSet<>(); // for a change that the log requires
-    private CompletableFuture<?> lastChange = CompletableFuture.completedFuture(null);
+    private CompletableFuture<Boolean> lastChange = CompletableFuture.completedFuture(false);
 
     /** The estimated size of the snapshot that a new replica is about to receive. */
     private record PendingSnapshot(RegionPeer peer, long bytes, long sinceNanos) {
@@ -83,67 +84,6 @@ public final class ReplicaLifecycle implements AutoCloseable {
         static final Plan NOTHING = new Plan(null, null);
     }
 
-    /** Executes a plan. The result is whether a replica has started. */
-    private final class ReplicaChange extends Procedure<Boolean> {
-        private enum State {
-            QUEUED,
-            DESTROYING,
-            STORING,
-            STARTING
-        }
-
-        private final Supplier<Plan> checks;
-
-        ReplicaChange(RegionId region, Supplier<Plan> checks) {
-            super(ReplicaLifecycle.this.loop, region);
-            this.checks = checks;
-        }
-
-        @Override
-        protected void begin() {
-            enter(State.QUEUED, Futures.settled(lastChange), () -> destroy(checks.get()));
-        }
-
-        private void destroy(Plan plan) {
-            RegionPeer peer = plan.obsolete();
-            if (peer == null) {
-                store(plan);
-                return;
-            }
-            if (peer.mergePhase() != MergePhase.MERGED) {
-                REMOVAL_LOG.log(
-                        "removing peer {} of region {} from this store",
-                        Long.toUnsignedString(peer.self().getId()),
-                        peer.id());
-            }
-            regions.unregister(peer);
-            pendingSnapshots.values().removeIf(each -> each.peer() == peer);
-            confirmedRemovals.remove(peer);
-            enter(
-                    State.DESTROYING,
-                    CompletableFuture.runAsync(() -> regions.destroy(peer), disk),
-                    () -> store(plan));
-        }
-
-        private void store(Plan plan) {
-            if (plan.store() == null) {
-                finish(false);
-            } else {
-                enter(
-                        State.STORING,
-                        CompletableFuture.supplyAsync(plan.store(), disk),
-                        this::startReplica);
-            }
-        }
-
-        private void startReplica(RegionPeer peer) {
-            enter(
-                    State.STARTING,
-                    CompletableFuture.runAsync(() -> regions.start(peer), disk),
-                    () -> finish(true));
-        }
-    }
-
     /** Creates the lifecycle. It calls {@code onFatal} if a change that the log requires fails. */
     public ReplicaLifecycle(
             ControlLoop loop,
@@ -163,10 +103,45 @@ public final class ReplicaLifecycle implements AutoCloseable {
     private CompletableFuture<?> enqueue(long regionId, Supplier<Plan> checks) {
         return loop.submit(() -> {
             regions.checkRunning();
-            var done = new ReplicaChange(new RegionId(regionId), checks).start();
-            lastChange = done;
-            return done;
+            lastChange = startChange(new RegionId(regionId), checks);
+            return lastChange;
         });
+    }
+
+    /** The result is whether a replica has started. */
+    private CompletableFuture<Boolean> startChange(RegionId region, Supplier<Plan> checks) {
+        return loop.start(
+                "ReplicaChange",
+                region,
+                () -> {
+                    await("QUEUED", Futures.settled(lastChange));
+                    Plan plan = checks.get();
+                    if (plan.obsolete() != null) {
+                        destroy(plan.obsolete());
+                    }
+                    if (plan.store() == null) {
+                        return false;
+                    }
+                    RegionPeer stored =
+                            await("STORING", CompletableFuture.supplyAsync(plan.store(), disk));
+                    await(
+                            "STARTING",
+                            CompletableFuture.runAsync(() -> regions.start(stored), disk));
+                    return true;
+                });
+    }
+
+    private void destroy(RegionPeer peer) {
+        if (peer.mergePhase() != MergePhase.MERGED) {
+            REMOVAL_LOG.log(
+                    "removing peer {} of region {} from this store",
+                    Long.toUnsignedString(peer.self().getId()),
+                    peer.id());
+        }
+        regions.unregister(peer);
+        pendingSnapshots.values().removeIf(each -> each.peer() == peer);
+        confirmedRemovals.remove(peer);
+        await("DESTROYING", CompletableFuture.runAsync(() -> regions.destroy(peer), disk));
     }
 
     /**
@@ -179,13 +154,12 @@ public final class ReplicaLifecycle implements AutoCloseable {
                     FailPoint.MERGE_APPLIED.reached();
                 }
                 lastChange =
-                        new ReplicaChange(
+                        startChange(
                                         peer.id(),
                                         () -> {
                                             queued.remove(peer);
                                             return planFromLog(peer);
                                         })
-                                .start()
                                 .exceptionally(failure -> {
                                     onFatal.accept(failure);
                                     return false;

@@ -187,8 +187,7 @@ public final class RegionService extends FlareRegionImplBase {
                 null,
                 () ->
                         rangeChanges
-                                .flusher()
-                                .flushLocal(
+                                .flushReplica(
                                         new RegionId(request.getRegionId()),
                                         request.getPeer(),
                                         request.getIndex())

@@ -1,5 +1,7 @@
 package io.flaredb.server.transaction;
 
+import static io.flaredb.server.control.Coroutine.await;
+
 import com.google.common.collect.Lists;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -9,7 +11,6 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.control.ControlLoop;
-import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.FailPoint;
@@ -87,18 +88,16 @@ final class TransactionRecovery {
             for (PreparedPart part : table.parts()) {
                 PartId id = new PartId(tenure.peer().id(), part.command().id());
                 CompletableFuture<?> last = seen.get(id);
-                if (last == null) {
-                    parts.put(
-                            id,
-                            CompletableFuture.completedFuture(
-                                    null)); // its coordinator is probably alive
-                } else {
-                    parts.put(
-                            id,
-                            last.isDone()
-                                    ? new PartRecovery(tenure, part.command()).start()
-                                    : last);
+                if (last == null) { // its coordinator is probably alive
+                    last = CompletableFuture.completedFuture(null);
+                } else if (last.isDone()) {
+                    last =
+                            loop.start(
+                                    "PartRecovery",
+                                    id.region(),
+                                    () -> recover(tenure, part.command()));
                 }
+                parts.put(id, last);
             }
             List<UUID> finished = new ArrayList<>();
             for (Command.Decide commit : table.commits()) {
@@ -116,59 +115,27 @@ final class TransactionRecovery {
     }
 
     /** Tries to end one prepared part. The result is whether it did. */
-    private final class PartRecovery extends Procedure<Boolean> {
-        private enum State {
-            QUERYING_ANCHOR,
-            COMMITTING,
-            ABORTING
-        }
-
-        private final LeaderTenure tenure;
-        private final Command.Prepare part;
-
-        PartRecovery(LeaderTenure tenure, Command.Prepare part) {
-            super(TransactionRecovery.this.loop, tenure.peer().id());
-            this.tenure = tenure;
-            this.part = part;
-        }
-
-        @Override
-        protected void begin() {
-            if (!tenure.range().contains(part.anchor())) {
-                enter(
-                        State.QUERYING_ANCHOR,
-                        cluster.status(part.anchor(), part.id()),
-                        this::onStatus);
-            } else if (isCoordinated.test(part.id())) {
-                finish(false);
-            } else {
-                // An abort is always safe in the anchor region, where the log orders it with the
-                // decision.
-                end(false);
+    private boolean recover(LeaderTenure tenure, Command.Prepare part) {
+        // An abort is always safe in the anchor region, where the log orders it with the decision.
+        boolean commit = false;
+        if (!tenure.range().contains(part.anchor())) {
+            TxnStatusResponse status =
+                    await("QUERYING_ANCHOR", cluster.status(part.anchor(), part.id()));
+            if (!status.hasCommit()) {
+                return false;
             }
+            commit = status.getCommit();
+        } else if (isCoordinated.test(part.id())) {
+            return false;
         }
-
-        private void onStatus(TxnStatusResponse status) {
-            if (status.hasCommit()) {
-                end(status.getCommit());
-            } else {
-                finish(false);
-            }
+        if (tenure.transactions().part(part.id()) == null) {
+            return false;
         }
-
-        private void end(boolean commit) {
-            if (tenure.transactions().part(part.id()) == null) {
-                finish(false);
-                return;
-            }
-            enter(
-                    commit ? State.COMMITTING : State.ABORTING,
-                    propose(tenure, new Command.Finish(part.id(), commit)),
-                    () -> {
-                        recovered.increment();
-                        finish(true);
-                    });
-        }
+        await(
+                commit ? "COMMITTING" : "ABORTING",
+                propose(tenure, new Command.Finish(part.id(), commit)));
+        recovered.increment();
+        return true;
     }
 
     private static CompletableFuture<?> propose(LeaderTenure tenure, Command command) {

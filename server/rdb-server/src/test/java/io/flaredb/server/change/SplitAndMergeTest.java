@@ -36,7 +36,7 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         StoreNode node = nodeOf(leader);
         long index = node.engine().appliedIndex(leader.id());
 
-        node.rangeChanges().flusher().flushLocal(leader.id(), leader.self(), index).join();
+        node.rangeChanges().flushReplica(leader.id(), leader.self(), index).join();
 
         eventually(() -> node.engine().appliedIndex(leader.id()) > index);
     }

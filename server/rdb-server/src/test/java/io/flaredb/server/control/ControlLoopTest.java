@@ -1,16 +1,21 @@
 package io.flaredb.server.control;
 
+import static io.flaredb.server.control.Coroutine.await;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.storage.RegionId;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -74,6 +79,77 @@ class ControlLoopTest {
         awaitQueuedEvents();
         awaitQueuedEvents();
         assertThat(runs).hasValue(1);
+    }
+
+    @Test
+    void runsOtherEventsOnlyWhileAProcedureAwaits() {
+        List<String> order = new ArrayList<>();
+
+        loop.spawn(
+                        () -> {
+                            loop.execute(() -> order.add("event"));
+                            order.add("before");
+                            order.add(await(CompletableFuture.completedFuture("after")));
+                        })
+                .join();
+
+        assertThat(order).containsExactly("before", "event", "after");
+    }
+
+    @Test
+    void reportsTheStatesOfAProcedureAndFailsItAfterItsCleanup() {
+        List<String> order = new ArrayList<>();
+        loop.observe(each -> order.add(each.procedure() + " " + each.state()));
+        Supplier<Boolean> body =
+                () -> {
+                    try {
+                        await("FIRST", loop.start("Inner", new RegionId(1), () -> true));
+                        return await(
+                                "SECOND",
+                                loop.within(Duration.ZERO, new CompletableFuture<Boolean>()));
+                    } finally {
+                        order.add("cleanup");
+                    }
+                };
+
+        assertThatThrownBy(loop.submit(() -> loop.start("Outer", new RegionId(1), body))::join)
+                .hasCauseInstanceOf(TimeoutException.class);
+        assertThat(order)
+                .containsExactly(
+                        "Inner FINISHED", "Outer FIRST", "Outer SECOND", "cleanup", "Outer FAILED");
+    }
+
+    @Test
+    void rejectsAnAwaitThatWouldBlockTheLoop() {
+        var result = loop.submit(() -> await(new CompletableFuture<CompletableFuture<Boolean>>()));
+
+        assertThatThrownBy(result::join).hasCauseInstanceOf(IllegalStateException.class);
+    }
+
+    @Test
+    void closeEndsTheThreadOfAProcedureWithoutAFurtherStep() throws InterruptedException {
+        CompletableFuture<Thread> thread = new CompletableFuture<>();
+        List<String> steps = new ArrayList<>();
+        var result =
+                loop.spawn(() -> {
+                    thread.complete(Thread.currentThread());
+                    try {
+                        await(loop.after(FOREVER));
+                        steps.add("next step");
+                    } catch (RuntimeException _) {
+                        steps.add("failure handler");
+                    } finally {
+                        steps.add("cleanup");
+                        await(loop.after(FOREVER));
+                    }
+                });
+        Thread running = thread.join();
+
+        loop.close();
+
+        running.join();
+        assertThat(steps).containsExactly("cleanup");
+        assertThatThrownBy(result::join).hasCauseInstanceOf(ChangeFailedException.class);
     }
 
     @Test

@@ -3,16 +3,8 @@ package io.flaredb.it.simulation;
 import static io.flaredb.it.simulation.world.World.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.common.reflect.Reflection;
-import io.flaredb.server.StoreNode;
-import io.flaredb.server.change.ChangeContext;
-import io.flaredb.server.change.RangeChangeCoordinator;
-import io.flaredb.server.change.ReplicaFlusher;
 import io.flaredb.server.change.ReplicaReconciler;
-import io.flaredb.server.change.StoreAdminClient;
-import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeoutException;
 import java.util.logging.Filter;
@@ -37,7 +29,7 @@ class SimulatedReconcilerTest extends SimulatedScenario {
                     3,
                     () -> {
                         createRegions("a", "m");
-                        startFailingReconciler(cluster.store(1).node());
+                        cluster.store(1).breakReplicaCreation(bug);
                         cluster.store(3).crash(600 * SECOND);
                         cluster.world.run(10 * SECOND);
                     });
@@ -49,28 +41,5 @@ class SimulatedReconcilerTest extends SimulatedScenario {
                 .filteredOn(each -> each.getLevel().equals(Level.WARNING))
                 .extracting(LogRecord::getThrown)
                 .containsExactly(bug);
-    }
-
-    private void startFailingReconciler(StoreNode node) {
-        StoreAdminClient failing =
-                Reflection.newProxy(
-                        StoreAdminClient.class,
-                        (_, _, _) -> {
-                            throw bug;
-                        });
-        ReplicaFlusher flusher = node.rangeChanges().flusher();
-        var reconciler =
-                new ReplicaReconciler(
-                        flusher.loop(),
-                        flusher.regions(),
-                        node.membershipVerifier(),
-                        failing,
-                        _ -> Optional.empty());
-        new RangeChangeCoordinator(
-                        new ChangeContext(flusher.loop(), failing, Duration.ofSeconds(1)),
-                        (parent, _) -> parent,
-                        flusher,
-                        reconciler)
-                .start();
     }
 }

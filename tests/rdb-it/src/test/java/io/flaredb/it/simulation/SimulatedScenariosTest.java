@@ -306,7 +306,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                 () -> {
                     pauseSchedulers();
                     cluster.observe((store, transition) -> {
-                        if (transition.state().name().equals("ALLOCATING_IDS")) {
+                        if (transition.state().equals("ALLOCATING_IDS")) {
                             store.process().stall("control", 70 * SECOND);
                         }
                     });
@@ -386,7 +386,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                     RegionPeer target = leaderOf("a");
                     RegionPeer source = leaderOf("m");
                     cluster.observe((_, transition) -> {
-                        if (transition.state().name().equals("PREPARING")) {
+                        if (transition.state().equals("PREPARING")) {
                             disconnect(1, source.id(), isSourceStuck);
                             disconnect(2, target.id(), isTargetStuck);
                         }
@@ -421,7 +421,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                                     .flatMap(each -> SimulatedCluster.groupOf(each).stream())
                                     .toList();
                     cluster.observe((_, transition) -> {
-                        if (transition.state().name().equals("SPLITTING")) {
+                        if (transition.state().equals("SPLITTING")) {
                             groups.forEach(group -> group.stallApply(70 * SECOND));
                         }
                     });

@@ -59,7 +59,7 @@ class SimulatedSnapshotsTest extends SimulatedScenario {
                 () -> {
                     createRegions("a", "z");
                     cluster.observe((_, transition) -> {
-                        if (transition.state().name().equals("PREPARING")) {
+                        if (transition.state().equals("PREPARING")) {
                             cluster.store(1).process().stall("control", SECOND);
                         }
                     });

@@ -37,6 +37,7 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
 
     @Override
     public CompletableFuture<?> createReplica(Region region, Peer peer) {
+        cluster.store(ownStoreId).beforeCreateReplica.run();
         return call(
                 "createReplica",
                 peer.getStoreId(),
@@ -64,7 +65,7 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
         return call(
                 "flush",
                 peer.getStoreId(),
-                node -> node.rangeChanges().flusher().flushLocal(region, peer, index));
+                node -> node.rangeChanges().flushReplica(region, peer, index));
     }
 
     @Override

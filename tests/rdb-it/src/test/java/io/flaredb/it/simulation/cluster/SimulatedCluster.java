@@ -10,7 +10,7 @@ import io.flaredb.kv.extension.ExtensionExecutors;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.control.Procedure;
+import io.flaredb.server.control.Transition;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.watch.WatchLimits;
@@ -41,7 +41,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final WatchLimits watchLimits;
     double routeEvictionProbability;
     long transitions;
-    BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (_, _) -> {};
+    BiConsumer<SimulatedStore, Transition> onTransition = (_, _) -> {};
 
     /**
      * Starts a cluster.
@@ -94,7 +94,7 @@ public final class SimulatedCluster implements AutoCloseable {
                 && watchLimits.historyAge().equals(WatchLimits.DEFAULT.historyAge());
     }
 
-    public void observe(BiConsumer<SimulatedStore, Procedure.Transition> observer) {
+    public void observe(BiConsumer<SimulatedStore, Transition> observer) {
         onTransition = onTransition.andThen(observer);
     }
 

@@ -15,7 +15,8 @@ import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
-import io.flaredb.server.control.Procedure;
+import io.flaredb.server.control.Coroutine;
+import io.flaredb.server.control.Transition;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -35,12 +36,13 @@ public final class SimulatedStore {
     private final SimulatedCluster cluster;
     private final World world;
     private final long id;
-    private final Map<Procedure<?>, Procedure.Transition> procedures = new LinkedHashMap<>();
+    private final Map<Coroutine<?>, Transition> procedures = new LinkedHashMap<>();
     private Path directory;
     private SimulatedProcess process;
     private StoreNode node;
     private Runnable restart = () -> {};
     private boolean started;
+    Runnable beforeCreateReplica = () -> {};
 
     SimulatedStore(SimulatedCluster cluster, long id) {
         this.cluster = cluster;
@@ -123,7 +125,7 @@ public final class SimulatedStore {
         process.after(200 * MILLISECOND, this::join);
     }
 
-    private void onTransition(Procedure.Transition transition) {
+    private void onTransition(Transition transition) {
         if (!process.isAlive()) {
             return;
         }
@@ -137,7 +139,7 @@ public final class SimulatedStore {
         if (name.equals("ReplicaComparison FINISHED")) {
             process.after(0, this::observeFindings);
         }
-        if (transition.state() instanceof Procedure.End) {
+        if (transition.isFinal()) {
             procedures.remove(transition.procedure());
             world.checkExpected(transition.failure());
             checkDisjoint();
@@ -250,8 +252,16 @@ public final class SimulatedStore {
         return isUp() ? List.copyOf(node.regions()) : List.of();
     }
 
+    /** Makes this store's requests for a replica on another store throw, as a bug would. */
+    public void breakReplicaCreation(RuntimeException bug) {
+        beforeCreateReplica =
+                () -> {
+                    throw bug;
+                };
+    }
+
     /** Returns the states of the procedures that have not ended. */
-    public Collection<Procedure.Transition> procedures() {
+    public Collection<Transition> procedures() {
         return procedures.values();
     }
 }

@@ -211,8 +211,8 @@ public final class Nemesis {
                         process.isAlive()
                                 && (isDestroying
                                         || store.procedures().stream()
-                                                .noneMatch(each ->
-                                                        each.state().name().equals("DESTROYING")));
+                                                .noneMatch(
+                                                        each -> each.state().equals("DESTROYING")));
         world.reached("fault PREEMPTION");
         newEpisode(store, point, null).run(swarm.narrow(world), mayWait);
     }

@@ -1,8 +1,13 @@
 package io.flaredb.it.simulation.world;
 
+import io.flaredb.storage.FailPoint;
 import java.lang.reflect.Constructor;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
 
 /**
  * Runs tasks that block. Each has a virtual thread whose carrier is the thread of the simulation,
@@ -10,6 +15,9 @@ import java.util.concurrent.Executors;
  */
 final class Coroutines {
     private static final Constructor<?> BUILDER = builderWithScheduler();
+
+    /** The tasks that the current coroutine asks its carrier to run. */
+    private static final ThreadLocal<Queue<Runnable>> REQUESTS = new ThreadLocal<>();
 
     private Coroutines() {}
 
@@ -21,6 +29,40 @@ final class Coroutines {
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(e);
         }
+    }
+
+    /**
+     * Starts a procedure of a control loop. It runs inside the event that starts or unparks it, so
+     * that event never has to wait for it. It inherits the simulation's observers.
+     */
+    static void runInCurrentEvent(Runnable task) {
+        Queue<Runnable> parentRequests = REQUESTS.get();
+        if (parentRequests != null) { // only a platform thread can mount a virtual thread
+            Semaphore started = new Semaphore(0);
+            parentRequests.add(() -> {
+                runInCurrentEvent(task);
+                started.release();
+            });
+            started.acquireUninterruptibly();
+            return;
+        }
+        Queue<Runnable> requests = new ArrayDeque<>();
+        Executor carrier =
+                continuation -> {
+                    continuation.run();
+                    Runnable request = requests.poll();
+                    if (request != null) {
+                        request.run();
+                    }
+                };
+        Consumer<FailPoint> failPoints = FailPoint.OBSERVER.get();
+        World world = FailureLog.WORLD.get();
+        on(carrier)
+                .execute(() -> {
+                    REQUESTS.set(requests);
+                    FailPoint.OBSERVER.set(failPoints);
+                    FailureLog.observe(world, task);
+                });
     }
 
     /**

@@ -8,7 +8,7 @@ import java.util.logging.Logger;
 /** Passes the exceptions that a store only logs to {@link World#checkExpected}. */
 public final class FailureLog extends Handler {
     private static final Logger SERVER = Logger.getLogger("io.flaredb.server");
-    private static final ThreadLocal<World> WORLD = new ThreadLocal<>();
+    static final ThreadLocal<World> WORLD = new ThreadLocal<>();
 
     static {
         SERVER.setLevel(Level.FINE);

@@ -154,7 +154,10 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public Executor virtualThreads(String name) {
-        // Only the etcd services wait for futures. Other tasks need the thread-local observers.
+        if (name.endsWith("-procedure")) {
+            return Coroutines::runInCurrentEvent;
+        }
+        // Of the other tasks, only the etcd services wait for futures.
         return name.startsWith("etcd-") ? Coroutines.on(steps(name)) : steps(name);
     }
 

@@ -1,0 +1,141 @@
+package io.flaredb.server.control;
+
+import io.flaredb.net.flow.Futures;
+import io.flaredb.storage.RegionId;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs a procedure of a {@link ControlLoop} as sequential code on a virtual thread.
+ *
+ * <ul>
+ *   <li>The code between two calls of {@link #await} is one event of the loop. The loop's thread
+ *       waits meanwhile, so the code may use all control state, and must not block.
+ *   <li>Other events run during each {@code await}, even if its future is already complete. A check
+ *       before it may no longer hold after it.
+ *   <li>When the loop closes, {@code await} throws an {@link Error}. The {@code finally} blocks
+ *       run, the thread ends, and the result never completes.
+ * </ul>
+ *
+ * <p>Do not start or suspend a procedure while holding a lock, because it runs on another thread.
+ */
+public final class Coroutine<T extends @Nullable Object> {
+    private static final ScopedValue<Coroutine<?>> CURRENT = ScopedValue.newInstance();
+
+    private final ControlLoop loop;
+    private final String name;
+    private final @Nullable RegionId region; // null if the transitions are not reported
+    private final CompletableFuture<T> result = new CompletableFuture<>();
+
+    // The two threads alternate, and these semaphores order their access to all other state.
+    private final Semaphore resumed = new Semaphore(0);
+    private final Semaphore suspended = new Semaphore(0);
+    private final CompletableFuture<T> outcome = new CompletableFuture<>();
+    private boolean stopping;
+
+    /** Not an exception, so that no procedure handles it as the failure of a step. */
+    private static final class LoopClosedError extends Error {
+        private static final long serialVersionUID = 1L;
+    }
+
+    Coroutine(ControlLoop loop, String name, @Nullable RegionId region) {
+        this.loop = loop;
+        this.name = name;
+        this.region = region;
+    }
+
+    /** Reports that the current procedure enters a state, and waits for that state's event. */
+    public static <V extends @Nullable Object> V await(String state, CompletableFuture<V> event) {
+        current().report(state, null);
+        return await(event);
+    }
+
+    /**
+     * Lets the loop run other events until a future completes, and returns its value. It rethrows
+     * the future's failure, in a {@link CompletionException} unless that is a runtime exception.
+     *
+     * @throws IllegalStateException outside a procedure, where it would block the loop
+     */
+    public static <V extends @Nullable Object> V await(CompletableFuture<V> event) {
+        current().suspendUntil(event);
+        if (!event.isCompletedExceptionally()) {
+            return event.resultNow();
+        }
+        Throwable failure = Futures.failureOf(event);
+        throw failure instanceof RuntimeException e ? e : new CompletionException(failure);
+    }
+
+    private static Coroutine<?> current() {
+        return CURRENT.orElseThrow(() -> new IllegalStateException("only a procedure can await"));
+    }
+
+    private void suspendUntil(CompletableFuture<?> event) {
+        if (!stopping) {
+            event.whenCompleteAsync((_, _) -> resume(), loop);
+            suspended.release();
+            resumed.acquireUninterruptibly();
+        }
+        if (stopping) {
+            throw new LoopClosedError();
+        }
+    }
+
+    /** Runs the procedure until its first {@link #await}. */
+    CompletableFuture<T> start(Executor threads, Supplier<T> body) {
+        threads.execute(() -> ScopedValue.where(CURRENT, this).run(() -> run(body)));
+        awaitSuspension();
+        return result;
+    }
+
+    private void run(Supplier<T> body) {
+        try {
+            outcome.complete(body.get());
+        } catch (RuntimeException | Error e) {
+            outcome.completeExceptionally(e);
+        } finally {
+            suspended.release();
+        }
+    }
+
+    private void resume() {
+        resumed.release();
+        awaitSuspension();
+    }
+
+    /** Unwinds the suspended procedure, so that its thread ends. */
+    void stop() {
+        stopping = true;
+        resume();
+    }
+
+    private void awaitSuspension() {
+        suspended.acquireUninterruptibly();
+        loop.setSuspended(this, !outcome.isDone());
+        if (!outcome.isDone() || stopping) {
+            return;
+        }
+        if (outcome.isCompletedExceptionally()) {
+            Throwable failure = Futures.failureOf(outcome);
+            report(Transition.FAILED, failure);
+            result.completeExceptionally(failure);
+        } else {
+            report(Transition.FINISHED, null);
+            result.complete(outcome.resultNow());
+        }
+    }
+
+    private void report(String state, @Nullable Throwable failure) {
+        if (region != null) {
+            loop.report(new Transition(region, this, state, failure));
+        }
+    }
+
+    @Override
+    public String toString() {
+        return name;
+    }
+}
