@@ -34,13 +34,14 @@ public final class LargeWriteQueues {
         EXPENSIVE
     }
 
-    /** Returns the first stage of a write, which it lets wait at most once. */
+    /** Returns the first stage of one write, which it lets wait at most once. */
     Stage stage(Scheduling scheduling) {
         return new Stage(scheduling);
     }
 
     public final class Stage implements WriteStage {
         private final Scheduling scheduling;
+        private boolean hasWaited;
 
         private Stage(Scheduling scheduling) {
             this.scheduling = scheduling;
@@ -56,15 +57,16 @@ public final class LargeWriteQueues {
             if (blockedBy == null && scheduling == Scheduling.IMMEDIATE) {
                 return Verdict.PASS;
             }
-            boolean hasWaited = write.attempts() > (scheduling == Scheduling.IMMEDIATE ? 2 : 1);
             if (blockedBy != null && (hasWaited || blockedBy != RejectionReason.LARGE_WRITE)) {
                 throw new BlockedException(blockedBy);
             }
+            hasWaited = true;
             LargeWriteWaitList list = LargeWriteWaitList.of(write.region());
             var request =
                     requestOf(write.caller().user(), write.sizeBytes(), write.caller().timeout());
             return scheduling == Scheduling.EXPENSIVE
-                    ? write.parkUntil(list.awaitTurn(request), _ -> write.hold(list::endTurn))
+                    ? write.parkUntil(
+                            list.awaitTurn(request), _ -> write.onAttemptEnd(list::endTurn))
                     : write.parkUntil(list.awaitEnd(request));
         }
     }

@@ -27,8 +27,9 @@ public final class WriteAdmission {
      * Reserves the memory of a write. The caller must close the reservation.
      *
      * @throws NotWritableException if the command adds data and the disk is nearly full
-     * @throws RegionException ServerIsBusy, if the memory budget or the disk reserve is exhausted
-     *     or admission is closed; StoreNotWritable, if too many followers have full disks
+     * @throws RegionException ServerIsBusy, if the memory budget or the disk reserve is exhausted,
+     *     admission is closed, or the region is being restored or has a backlog of expiries;
+     *     StoreNotWritable, if too many followers have full disks
      */
     public MemoryBudget.Reservation admit(
             RegionPeer region, RaftCommand.ClientCommand command, int sizeBytes, String user) {

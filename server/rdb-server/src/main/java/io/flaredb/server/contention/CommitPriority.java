@@ -3,7 +3,7 @@ package io.flaredb.server.contention;
 import java.time.Duration;
 
 /**
- * The reservations for which a commit waits.
+ * The priority of a commit, which selects the reservations for which it waits.
  *
  * @param timestamp it waits only for older ones; 0 if it waits for all
  * @param ignoresShared whether it waits only for exclusive ones

@@ -100,13 +100,13 @@ public final class LockWaitQueue {
     }
 
     private LockWaiter follow(LockWaiter waiter) {
-        Futures.whenEnded(
+        Futures.always(
                 waiter.outcome(),
-                failure -> {
+                () -> {
                     waitTime.record(queues.nanoTime() - waiter.startNanos(), TimeUnit.NANOSECONDS);
                     RegionWaitQueue queue = queues.find(waiter.table());
                     if (queue != null) {
-                        queue.onEnded(waiter, failure == null);
+                        queue.wake();
                     }
                 });
         return waiter;

@@ -4,6 +4,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.memory.MemoryBudget;
 import io.flaredb.runtime.RejectionReason;
 import io.flaredb.server.region.RegionErrors;
@@ -32,7 +33,7 @@ public final class LockWaiter {
     private static final int TIMEOUT_MARGIN_DIVISOR = 5;
 
     /**
-     * What a request waits for.
+     * The keys for which a request waits.
      *
      * @param command null for a read
      */
@@ -50,6 +51,7 @@ public final class LockWaiter {
     private boolean isDeferred;
     private boolean isBehindReservation;
     private boolean wasBehindReader;
+    private boolean isEndNoted;
     private RejectionReason reason = RejectionReason.KEY_RESERVED; // of the current wait
 
     /** The end of the last delay that does not count towards the maximum wait. */
@@ -139,13 +141,31 @@ public final class LockWaiter {
         return isBehindReservation;
     }
 
-    /** After readers have delayed a write, they cannot reserve its keys for the same time again. */
+    /** Readers cannot reserve a write's keys for as long as they have delayed it. */
     boolean isCoolingDown(long nowNanos) {
         return wasBehindReader && !isBehindReservation && nowNanos - coolDownEndNanos() < 0;
     }
 
     private long coolDownEndNanos() {
         return delayedUntilNanos + (delayedUntilNanos - startNanos);
+    }
+
+    /**
+     * Ties the reservation of a prepare that has just succeeded to its locks. A pass does this
+     * before it grants reads, so it cannot affect the reservation of the transaction's next run.
+     */
+    void noteEnd(ReadReservations reservations) {
+        if (!isEndNoted && isDone()) {
+            isEndNoted = true;
+            if (command() instanceof Command.Prepare part && Futures.hasSucceeded(outcome())) {
+                reservations.onPrepared(policy().rank(), part.id());
+            }
+        }
+    }
+
+    /** An ended write stays for as long as it keeps reads from reserving its keys. */
+    boolean mayLeave(long nowNanos) {
+        return isEndNoted && !isBehindReservation && !isCoolingDown(nowNanos);
     }
 
     /** Also follows a prepare that cannot wait, so that its retry finds the keys free. */
@@ -193,10 +213,10 @@ public final class LockWaiter {
      * rejected command would lose its place.
      */
     void waitFor(RejectionReason cause, long nowNanos) {
-        reason = cause;
-        if (isDeferral(cause)) {
+        if (isDeferral(cause) || isDeferral(reason)) {
             delayedUntilNanos = nowNanos;
         }
+        reason = cause;
         rejectIfLate(nowNanos);
     }
 
@@ -253,7 +273,7 @@ public final class LockWaiter {
         }
     }
 
-    /** Call it when no queue refers to this waiter. */
+    /** Idempotent. */
     void releaseMemory() {
         memory.close();
     }

@@ -24,10 +24,12 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>A request waits while a transaction has locked its keys.
- *   <li>A write waits for the reservations that are older than its {@link Rank}. Each can delay it
- *       only for a {@linkplain ReadReservations limited time}. A prepare that holds locks in
- *       another region fails instead, and its coordinator starts again.
- *   <li>Plain reads and writes start in the order of their arrival, and do not wait for each other.
+ *   <li>A write waits for the reservations that are older than its {@link Rank}, and an update also
+ *       for younger shared ones. Each can delay it only for a {@linkplain ReadReservations limited
+ *       time}. A prepare that holds locks in another region fails instead, and its coordinator
+ *       starts again.
+ *   <li>Plain reads and writes start in the order of their arrival. Except for rule 5, they do not
+ *       wait for each other.
  *   <li>A prepare also waits for conflicting plain requests and for earlier prepares, so a stream
  *       of transactions cannot starve a write or a scan.
  *   <li>Commands that a full log entry has deferred start in rounds, and new ones join the next
@@ -35,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>Writes start before reads reserve keys, so that they run between two reservations. {@link
  *       WaitingReads} orders those reads.
  *   <li>A request is rejected after the maximum wait, which does not count reservations and
- *       deferrals, and in any case before its caller times out.
+ *       deferrals. A write is also rejected before its caller times out.
  * </ol>
  *
  * <p>A <i>pass</i> applies the rules to all waiters. It runs when a request arrives or ends, when
@@ -116,14 +118,6 @@ final class RegionWaitQueue {
         requestPass();
     }
 
-    /** Any thread. */
-    void onEnded(LockWaiter waiter, boolean hasSucceeded) {
-        if (hasSucceeded && waiter.command() instanceof Command.Prepare part) {
-            reservations.onPrepared(waiter.policy().rank(), part.id());
-        }
-        wake();
-    }
-
     /** Ends a reservation, whose update has just swapped {@code swapped}, if that is not empty. */
     void release(long id, String user, List<Bytes> swapped) {
         Rank rank = reservations.rankOf(id, user);
@@ -141,7 +135,7 @@ final class RegionWaitQueue {
     }
 
     /** Any thread. */
-    private void wake() {
+    void wake() {
         if (isPassScheduled.compareAndSet(false, true)) {
             Futures.tryExecute(thread, this::runPass);
         }
@@ -160,6 +154,7 @@ final class RegionWaitQueue {
                     .forEach(waiter -> waiter.reject(RejectionReason.SHUTTING_DOWN));
             reads.rejectAll(RejectionReason.SHUTTING_DOWN);
         }
+        waiters.forEach(waiter -> waiter.noteEnd(reservations));
         reservations.removeEnded(table, this::isWriting, nowNanos);
         long changesBefore = reservations.changeCount();
         waiters.forEach(waiter -> waiter.checkReservations(reservations, nowNanos));
@@ -234,13 +229,9 @@ final class RegionWaitQueue {
         }
     }
 
-    /** An ended write stays for as long as it keeps reads from reserving its keys. */
     private void removeEndedWaiters(long nowNanos) {
         waiters.removeIf(waiter -> {
-            boolean hasLeft =
-                    waiter.isDone()
-                            && !waiter.isBehindReservation()
-                            && !waiter.isCoolingDown(nowNanos);
+            boolean hasLeft = waiter.mayLeave(nowNanos);
             if (hasLeft) {
                 waiter.releaseMemory();
             }

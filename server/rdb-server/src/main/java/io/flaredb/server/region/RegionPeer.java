@@ -127,7 +127,7 @@ public final class RegionPeer {
         return proposer;
     }
 
-    /** Returns what an extension keeps in memory for this replica, and creates it on first use. */
+    /** Returns an extension's in-memory state for this replica, and creates it on first use. */
     public <T> T extensionState(Class<T> type, Function<RegionPeer, T> create) {
         return type.cast(extensionState.computeIfAbsent(type, _ -> create.apply(this)));
     }

@@ -43,7 +43,8 @@ public final class RegionProposer {
 
     /**
      * Appends a client command together with concurrent ones. The caller must have begun the
-     * proposal and entered the barrier.
+     * proposal and entered the barrier. The command is rejected if its tenure has ended, if the
+     * replicas differ, or if it is a prepare while the region drains for a split or merge.
      *
      * @param sizeBytes the {@linkplain RaftCommandCodec#sizeOf encoded size} of the command
      * @param tenure the one in which the command was validated

@@ -214,7 +214,7 @@ final class WriteHandler {
         }
 
         @Override
-        public @Nullable Duration remainingTime() {
+        public @Nullable Duration callTimeLeft() {
             return request.context().remainingTime();
         }
 

@@ -21,18 +21,22 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * A client's write between its arrival at the region's leader and its outcome: what it writes, the
- * stage that it has reached, and what it holds.
+ * A client's write between its arrival at the region's leader and its outcome. It has the log
+ * entry, the next stage, and the resources that earlier stages have taken.
  *
  * <p>One thread at a time works on it. A stage that parks it hands it to the thread that ends the
  * wait, so the fields need no lock.
  */
 public final class PendingWrite implements WaitingRequest {
+    private static final Logger log = LoggerFactory.getLogger(PendingWrite.class);
+
     private final LeaderTenure tenure;
     private final RaftCommand.ClientCommand requested;
-    private final int sizeBytes;
+
     private final WriteCaller caller;
     private final WaitPolicy policy;
     private final WriteStage extensionStage;
@@ -40,9 +44,10 @@ public final class PendingWrite implements WaitingRequest {
 
     private List<WriteStage> stages = List.of();
     private int nextStage;
-    private int attempts = 1;
+
     private final Deque<Runnable> releases = new ArrayDeque<>(4);
     private RaftCommand.ClientCommand entry;
+    private int sizeBytes;
     private @Nullable ApplyResult applied;
     private @Nullable RejectionReason blockedBy;
 
@@ -86,8 +91,12 @@ public final class PendingWrite implements WaitingRequest {
         DedupResult result;
         try {
             while (nextStage < stages.size()) {
-                if (stages.get(nextStage++).enter(this) == Verdict.PARKED) {
-                    return;
+                switch (stages.get(nextStage++).enter(this)) {
+                    case PASS -> {}
+                    case RESTART -> restart();
+                    case PARKED -> {
+                        return;
+                    }
                 }
             }
             result = ((ApplyResult.Completed) applied()).outcome();
@@ -135,30 +144,31 @@ public final class PendingWrite implements WaitingRequest {
         return parkUntil(wait, _ -> {});
     }
 
-    /** Registers the release of something that a stage has taken, for the end of this attempt. */
-    public void hold(Runnable release) {
+    /** Registers the release of a resource. The releases run in reverse order. */
+    public void onAttemptEnd(Runnable release) {
         releases.push(release);
     }
 
     private void releaseAll() {
         while (!releases.isEmpty()) {
-            releases.pop().run();
+            try {
+                releases.pop().run();
+            } catch (RuntimeException
+                    | Error e) { // the others would leak, and the caller would hang
+                log.error("cannot release a resource of a write", e);
+            }
         }
     }
 
-    /** Ends an attempt that the state machine has blocked, and returns to the first stage. */
-    void restart(RejectionReason reason) {
+    private void restart() {
         releaseAll();
-        entry = requested;
+        setEntry(requested);
         applied = null;
-        blockedBy = reason;
         nextStage = 0;
-        attempts++;
     }
 
-    /** Returns the number of attempts, including this one. */
-    public int attempts() {
-        return attempts;
+    void setBlockedBy(RejectionReason reason) {
+        blockedBy = reason;
     }
 
     /**
@@ -173,10 +183,15 @@ public final class PendingWrite implements WaitingRequest {
 
     /** Logs another command under the same request ID, in this attempt. */
     void replaceCommand(Command command) {
-        entry =
+        setEntry(
                 entry instanceof RaftCommand.IdempotentWrite once
                         ? new RaftCommand.IdempotentWrite(once.id(), once.nowMillis(), command)
-                        : new RaftCommand.Write(command);
+                        : new RaftCommand.Write(command));
+    }
+
+    private void setEntry(RaftCommand.ClientCommand value) {
+        entry = value;
+        sizeBytes = RaftCommandCodec.sizeOf(value);
     }
 
     void setApplied(ApplyResult result) {

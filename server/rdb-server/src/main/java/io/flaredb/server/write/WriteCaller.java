@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
-/** What the stages of a write need to know about the request that makes it. Thread-safe. */
+/** Describes the request that makes a write. Thread-safe. */
 public interface WriteCaller {
     /** The store itself. */
     WriteCaller STORE = new WriteCaller() {};
@@ -27,8 +27,10 @@ public interface WriteCaller {
         return null;
     }
 
-    /** Returns the time until the deadline of the caller's call or stream, or null. */
-    default @Nullable Duration remainingTime() {
+    /**
+     * Returns the time until the deadline of the gRPC call, which may carry many writes, or null.
+     */
+    default @Nullable Duration callTimeLeft() {
         return null;
     }
 

@@ -12,7 +12,6 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.admission.WriteThrottle;
 import io.flaredb.server.contention.FinishBatcher;
 import io.flaredb.server.contention.LockWaitQueue;
-import io.flaredb.server.contention.LockWaiter;
 import io.flaredb.server.lease.AttachmentChecker;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -22,12 +21,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Takes the writes of clients through the stages of a region's leader; see {@link #stages}.
  *
- * <p>A write switches threads only when a stage parks it. What it has taken is released in reverse
- * order, before its caller learns the outcome. Never blocks. Thread-safe.
+ * <p>A write switches threads only when a stage parks it. Its memory and permits are released
+ * before its caller learns the outcome. Never blocks. Thread-safe.
  */
 public final class WritePipeline {
     /** Appends a write immediately, for callers that have no other writes to batch with it. */
@@ -54,20 +54,20 @@ public final class WritePipeline {
     }
 
     /**
-     * The stages of a write, in order. It waits for other requests before it takes resources, so
-     * that those requests can still get them.
+     * The stages of a write, in order. The waits for keys and leases precede admission, so that the
+     * requests for which it waits can still be admitted.
      */
     private List<WriteStage> stages() {
         return List.of(
                 this::awaitExtension, // the extension's own queue, if the write belongs to one
-                this::batchFinish, // the end of a transaction waits for another write to join
+                this::delayFinish, // a commit's second phase waits to share a log entry
                 this::awaitKeys, // the locks of transactions, and reserved keys
                 this::checkLeases, // the leases in other regions to which it attaches keys
-                this::admit, // disk space and memory
-                this::keepLeadership, // from here on, a transfer of leadership waits for it
+                this::admit, // disk space and memory; no restore and no backlog of expiries
+                this::countInFlight, // a transfer of leadership or a merge rejects it, or waits
                 this::awaitBandwidth, // bulk data enters the log only as fast as it commits
                 this::awaitSnapshotCut, // a read snapshot that is being cut
-                this::replicate, // the Raft log and the state machine
+                this::replicate, // the Raft log, if the tenure continues, and the state machine
                 this::checkResult); // a blocked write returns to the first stage
     }
 
@@ -86,40 +86,43 @@ public final class WritePipeline {
         return write.extensionStage().enter(write);
     }
 
-    private Verdict batchFinish(PendingWrite write) {
+    private Verdict delayFinish(PendingWrite write) {
         TransactionTable table = write.tenure().transactions();
         if (write.command() instanceof Command.Finish finish
                 && finish.commit()
                 && !lockWaits.isInUse(table)) {
             return write.parkUntil(finishes.nextFlush(table));
         }
-        finishes.flush(table);
+        finishes.flush(table); // the delayed ones join this write
         return Verdict.PASS;
     }
 
+    /** A resumed write is not checked again, because the state machine enforces the locks. */
     private Verdict awaitKeys(PendingWrite write) {
         TransactionTable table = write.tenure().transactions();
         Command command = write.command();
         RejectionReason blockedBy = write.takeBlockedBy();
-        LockWaiter place = write.place;
-        if (place == null) {
+        if (write.place == null) {
             if (command == null || LockWaitQueue.hasItsLocks(table, command)) {
-                if (blockedBy != null) {
-                    throw new BlockedException(blockedBy);
-                }
-                return Verdict.PASS;
+                return passUnlessBlocked(blockedBy);
             }
             if (blockedBy == null && !lockWaits.mustWait(table, command, write.policy())) {
                 return Verdict.PASS;
             }
             WriteCaller caller = write.caller();
-            place =
+            write.place =
                     lockWaits.newWaiter(
                             table, command, write.policy(), caller.user(), caller.timeout(), write);
-            write.place = place;
         }
-        lockWaits.park(place, blockedBy);
+        lockWaits.park(write.place, blockedBy);
         return Verdict.PARKED;
+    }
+
+    private static Verdict passUnlessBlocked(@Nullable RejectionReason blockedBy) {
+        if (blockedBy != null) {
+            throw new BlockedException(blockedBy);
+        }
+        return Verdict.PASS;
     }
 
     private Verdict checkLeases(PendingWrite write) {
@@ -136,7 +139,7 @@ public final class WritePipeline {
                         caller.user(),
                         write.sizeBytes(),
                         caller::mustNotSeeBoundaries);
-        write.hold(check.end());
+        write.onAttemptEnd(check.end());
         // The rejection is logged, because an earlier attempt may have succeeded.
         return write.parkUntil(
                 check.endedLease(),
@@ -147,14 +150,14 @@ public final class WritePipeline {
         var memory =
                 admission.admit(
                         write.region(), write.entry(), write.sizeBytes(), write.caller().user());
-        write.hold(memory::close);
+        write.onAttemptEnd(memory::close);
         return Verdict.PASS;
     }
 
-    private Verdict keepLeadership(PendingWrite write) {
+    private Verdict countInFlight(PendingWrite write) {
         RegionProposer proposer = write.region().proposer();
         proposer.beginProposal();
-        write.hold(proposer::endProposal);
+        write.onAttemptEnd(proposer::endProposal);
         write.region().checkNotFrozen();
         return Verdict.PASS;
     }
@@ -167,13 +170,13 @@ public final class WritePipeline {
                 throttle.acquire(
                         write.region().descriptor(),
                         write.sizeBytes(),
-                        write.caller().remainingTime()),
-                permit -> write.hold(() -> permit.complete(write.isApplied())));
+                        write.caller().callTimeLeft()),
+                permit -> write.onAttemptEnd(() -> permit.complete(write.isApplied())));
     }
 
     private Verdict awaitSnapshotCut(PendingWrite write) {
         return write.parkUntil(
-                write.region().proposer().barrier().enter(write.entry()), write::hold);
+                write.region().proposer().barrier().enter(write.entry()), write::onAttemptEnd);
     }
 
     private Verdict replicate(PendingWrite write) {
@@ -190,14 +193,16 @@ public final class WritePipeline {
     private Verdict checkResult(PendingWrite write) {
         ApplyResult applied = write.region().proposer().requireInRange(write.applied());
         write.region().dispute().checkAcknowledgement();
-        switch (applied) {
+        return switch (applied) {
             case ApplyResult.Completed(DedupResult.Expired(long minSessionStartMillis)) ->
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
-            case ApplyResult.Completed _ -> {}
-            case ApplyResult.Blocked(RejectionReason reason) -> write.restart(reason);
+            case ApplyResult.Completed _ -> Verdict.PASS;
+            case ApplyResult.Blocked(RejectionReason reason) -> {
+                write.setBlockedBy(reason);
+                yield Verdict.RESTART;
+            }
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
             default -> throw new IllegalStateException("unexpected result of a write: " + applied);
-        }
-        return Verdict.PASS;
+        };
     }
 }

@@ -9,9 +9,12 @@ public interface WriteStage {
     enum Verdict {
         /** The next stage follows at once, on the same thread. */
         PASS,
+        /** The write releases its resources, and returns to the first stage. */
+        RESTART,
         /**
-         * The stage calls {@link PendingWrite#resume} or {@link PendingWrite#reject} when the wait
-         * ends. That may already have happened on another thread.
+         * The stage calls {@link PendingWrite#resume}, which continues with the next stage, or
+         * {@link PendingWrite#reject} when the wait ends. That may already have happened on another
+         * thread.
          */
         PARKED
     }

@@ -1,5 +1,5 @@
 /**
- * The way of a client's write from the region's leader into the Raft log. Start at {@link
+ * The write path, from the region's leader into the Raft log. Start at {@link
  * io.flaredb.server.write.WritePipeline}.
  */
 @NullMarked

@@ -3,6 +3,7 @@ package io.flaredb.server.contention;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
@@ -12,6 +13,12 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.runtime.RejectionReason;
+import io.flaredb.server.FakeClusterClient;
+import io.flaredb.server.FakePdClient;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.TestStores;
+import io.flaredb.server.region.LeaderTenure;
+import io.flaredb.server.region.RegionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.CasStep;
@@ -547,6 +554,82 @@ class LockWaitQueueTest {
         queues.close();
 
         assertThatThrownBy(write::join).hasMessageEndingWith("[shutting_down]");
+    }
+
+    @Test
+    void endOfAPrepareLeavesTheReservationOfTheNextRun() {
+        release();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", transaction(5), KEY).join();
+        var conflict = new CompletableFuture<Boolean>();
+        var policy = new CommitPriority(5, false).policy(WaitPolicy.HeldLocks.NONE, "ann");
+        afterPass(write(queue, reader(), policy, "ann", null, () -> conflict))
+                .thenRun(() -> reserve("ann", transaction(5), KEY).join());
+
+        afterPass(conflict.complete(true));
+
+        assertThat(queue.isReserved(table, KEY)).isTrue();
+    }
+
+    @Test
+    void reservationEndsWithAPrepareThatHoldsNoLock() {
+        release();
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        reserve("ann", transaction(5), KEY).join();
+        var policy = new CommitPriority(5, false).policy(WaitPolicy.HeldLocks.NONE, "ann");
+
+        afterPass(
+                write(
+                        queue,
+                        reader(),
+                        policy,
+                        "ann",
+                        null,
+                        () -> CompletableFuture.completedFuture(true)));
+
+        assertThat(queue.isReserved(table, KEY)).isFalse();
+    }
+
+    @Test
+    void waitForARoundDoesNotCountTowardsTheMaximumWait() {
+        release();
+        LockWaitQueue queue = queue(1 << 20, MAX_WAIT);
+        Queue<CompletableFuture<Boolean>> attempts = new ConcurrentLinkedQueue<>();
+        changeExpiry(queue, "old", attempts);
+        defer(attempts.remove());
+        defer(attempts.remove());
+        var change = changeExpiry(queue, KEY.utf8(), attempts);
+        thread.advance(MAX_WAIT.toNanos() - 1);
+
+        table.add(new PreparedPart(holder, List.of(0L), Footprint.of(holder)));
+        thread.advance(1);
+
+        assertThat(change).isNotDone();
+    }
+
+    @Test
+    void readThatWaitsForAReservationFailsWhenTheTenureEnds(@TempDir Path dataDir) {
+        CompletableFuture<?> waiting;
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {})) {
+            node.join(
+                    FakePdClient.ofKeysFrom(ByteString.EMPTY),
+                    FakeClusterClient.of(node),
+                    "127.0.0.1:1");
+            node.start();
+            assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
+            LeaderTenure tenure = node.regionOf(KEY).requireTenure();
+            table = tenure.transactions();
+            reserve("ann", transaction(1), KEY).join();
+            var read =
+                    reservations.beginRead(
+                            tenure, transaction(2).build(), "bob", true, () -> false);
+            waiting =
+                    afterPass(
+                            reservations.reserve(table, read, Footprint.reading(List.of(KEY)), 1));
+            assertThat(waiting).isNotDone();
+        }
+
+        assertThatThrownBy(waiting::join).hasCauseInstanceOf(RegionException.class);
     }
 
     @Test

@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -126,6 +127,22 @@ class WritePipelineTest {
 
         assertThat(write).isCompletedExceptionally();
         assertThat(region.proposer().pause()).succeedsWithin(TestStores.DEADLINE);
+    }
+
+    @Test
+    void releaseThatThrowsStopsNeitherTheOthersNorTheOutcome() {
+        var entry = new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
+        var write = new PendingWrite(region.requireTenure(), entry, WriteCaller.STORE);
+        AtomicBoolean isReleased = new AtomicBoolean();
+        write.onAttemptEnd(() -> isReleased.set(true));
+        write.onAttemptEnd(() -> {
+            throw new StackOverflowError();
+        });
+
+        write.start(List.of(each -> each.parkUntil(region.propose(entry), each::setApplied)));
+
+        assertThat(write.outcome()).succeedsWithin(TestStores.DEADLINE);
+        assertThat(isReleased).isTrue();
     }
 
     @Test

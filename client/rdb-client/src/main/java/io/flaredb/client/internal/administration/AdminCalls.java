@@ -18,8 +18,8 @@ import java.util.function.LongFunction;
 
 /**
  * Runs administrative operations, each with the client's timeout, and waits for them. An operation
- * is blocking code on a virtual thread. An interrupt of the caller ends only the wait, so that a
- * change of several steps is not abandoned halfway. Thread-safe.
+ * is blocking code on a virtual thread. An interrupt of the caller ends only the wait, and the
+ * operation continues. Thread-safe.
  */
 public final class AdminCalls {
     private final Backend backend;
