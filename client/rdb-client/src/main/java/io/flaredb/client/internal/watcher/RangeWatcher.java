@@ -2,7 +2,6 @@ package io.flaredb.client.internal.watcher;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
@@ -11,75 +10,28 @@ import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.cursor.CursorState;
 import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.cursor.SubrangeState;
-import io.flaredb.client.internal.retry.Backoff;
-import io.flaredb.client.internal.retry.RetryableException;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WatchTransport;
-import io.flaredb.client.internal.spi.WatchTransport.RegionStream;
-import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
-import io.flaredb.proto.kv.WatchRegionRequest;
-import io.flaredb.proto.kv.WatchRegionResponse;
-import java.time.Duration;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Queue;
-import java.util.Set;
-import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ConcurrentNavigableMap;
-import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Consumer;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs one watch: keeps a stream open to each region of the range, and delivers the events of all
- * streams to a listener. Thread-safe.
+ * Runs one watch: delivers the events of its {@link SubrangeStreams} to a listener. Thread-safe.
  *
- * <p>All work runs as tasks of one serial queue. The next task starts only after the listener has
- * received the events of the previous task, and each subrange has at most one task in the queue. A
- * slow listener therefore stops the streams, and a stream always resumes after the last delivered
- * event.
+ * <p>All work runs in one {@link WatcherLoop}. The next task starts only after the listener has
+ * received the events of the previous task. A slow listener therefore stops the streams, and a
+ * stream always resumes after the last delivered event.
  */
 public final class RangeWatcher implements WatchConsumer.Source {
-    /** The duration of one round of attempts to reopen a stream. Rounds repeat without a limit. */
-    private static final Duration RECONNECT_ROUND = Duration.ofSeconds(30);
-
-    /**
-     * How long an established watch retries after a failure other than an outage or a store's limit
-     * on watches.
-     */
-    private static final Duration REJECTION_TIMEOUT = Duration.ofMinutes(1);
-
-    /** After this time, a watch that reopens a stream for a sync counts as disconnected. */
-    private static final Duration SYNC_REOPEN_TIMEOUT = Duration.ofSeconds(5);
-
-    private static final long MIN_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
-    private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
-
-    /** After this many steps, a watcher yields its thread if other watchers are waiting. */
-    private static final int STEPS_BEFORE_YIELD = 64;
-
-    /** The number of boundaries in a cursor that merges may have removed. */
-    static final int MAX_MERGED_BOUNDARIES = 256;
-
     private final WatchManager manager;
     private final WatchTransport transport;
     private final KeyRange range;
@@ -89,29 +41,13 @@ public final class RangeWatcher implements WatchConsumer.Source {
     private final ApplicationCode application = ApplicationCode.registered();
 
     private final CompletableFuture<Watch> established = new CompletableFuture<>();
-    private final Set<RegionStream> streams = ConcurrentHashMap.newKeySet();
-    private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
-    private final AtomicInteger wakeups = new AtomicInteger(); // positive while a thread runs
-    private final AtomicBoolean ended = new AtomicBoolean();
+    private final Delivery delivery = new Delivery();
+    private final WatcherLoop loop;
+    private final PendingSyncs syncs = new PendingSyncs();
+    private final Queue<WatchEvent> undelivered = new ArrayDeque<>(); // only the loop uses it
+    private volatile @Nullable SubrangeStreams streams; // null until the cluster ID is known
     private volatile @Nullable Throwable unreportedFailure;
     private volatile @Nullable WatchCursor cursor; // null until the watch is established
-
-    /** The calls of {@link #sync} are numbered from 1. */
-    private final AtomicLong lastSync = new AtomicLong();
-
-    private final ConcurrentNavigableMap<Long, CompletableFuture<Void>> syncs =
-            new ConcurrentSkipListMap<>();
-
-    // Only tasks use the following fields.
-    private long lastStartedSync;
-    private final Queue<WatchEvent> undelivered = new ArrayDeque<>();
-    private final List<Runnable> afterEstablishment = new ArrayList<>();
-    private @Nullable WatchProgress progress;
-    private boolean progressChanged;
-    private final NavigableMap<Bytes, Subrange> subranges = new TreeMap<>();
-    private int mergedBoundaries;
-    private int unopenedSubranges;
-    private int disconnectedSubranges;
 
     RangeWatcher(
             WatchManager manager,
@@ -125,17 +61,18 @@ public final class RangeWatcher implements WatchConsumer.Source {
         this.options = Objects.requireNonNull(options, "options");
         this.listener = Objects.requireNonNull(listener, "listener");
         this.consumer = listener instanceof WatchConsumer paced ? paced : null;
+        this.loop = new WatcherLoop(manager, delivery);
     }
 
     @Override
     public CompletableFuture<Watch> start(Deadline deadline) {
         manager.register(this);
-        if (ended.get()) {
+        if (loop.isEnded()) {
             manager.unregister(this);
         }
-        submit(() -> {
+        loop.submit(() -> {
             checkRange();
-            then(manager.backend().clusterId(deadline), id -> begin(id, deadline), this::fail);
+            loop.then(manager.backend().clusterId(deadline), id -> begin(id, deadline), this::fail);
         });
         return established;
     }
@@ -179,342 +116,42 @@ public final class RangeWatcher implements WatchConsumer.Source {
                                     Long.toUnsignedString(start.clusterId()),
                                     Long.toUnsignedString(clusterId)));
         }
-        progress = new WatchProgress(start, undelivered::add);
+        var progress = new WatchProgress(start, undelivered::add);
+        var opening =
+                new SubrangeStreams(manager, transport, range, progress, loop, syncs, delivery);
+        streams = opening;
         for (SubrangeState subrange : start.subranges()) {
-            new Subrange(subrange.range().startInclusive(), from != null).connect(deadline);
-        }
-    }
-
-    private WatchProgress progress() {
-        return Objects.requireNonNull(progress);
-    }
-
-    private boolean isEstablished() {
-        return cursor != null;
-    }
-
-    private void establish() {
-        cursor = progress().cursor();
-        progressChanged = true;
-        established.complete(this);
-        tasks.addAll(afterEstablishment);
-        afterEstablishment.clear();
-    }
-
-    /** The stream of the keys that one region serves. Only tasks use it. */
-    private final class Subrange {
-        private final Bytes start;
-        private final boolean fromCursor;
-        private boolean opened; // at least once
-        private boolean disconnected;
-        private @Nullable RegionStream serving; // the stream whose next response is awaited
-
-        private long streamSync; // the last sync before the stream was requested
-        private long finishedSync;
-
-        private @Nullable Backoff backoff; // null while the stream works
-        private @Nullable Deadline rejectionDeadline;
-
-        Subrange(Bytes start, boolean fromCursor) {
-            this.start = start;
-            this.fromCursor = fromCursor;
-            unopenedSubranges++;
-            subranges.put(start, this);
-        }
-
-        /** Splits the subrange first, so that the streams of all regions open in parallel. */
-        void connect(Deadline deadline) {
-            then(
-                    manager.backend().kv().locate(start, deadline),
-                    region -> {
-                        countMergedBoundary(region);
-                        splitAtEndOf(region, deadline);
-                        open(deadline);
-                    },
-                    this::onFailure);
-        }
-
-        /** Prevents a forged cursor from opening many streams to one region. */
-        private void countMergedBoundary(RegionRef region) {
-            if (fromCursor
-                    && !opened
-                    && !start.equals(range.startInclusive())
-                    && !start.equals(region.range().startInclusive())
-                    && ++mergedBoundaries > MAX_MERGED_BOUNDARIES) {
-                throw new InvalidRequestException(
-                        "the cursor does not match the cluster's regions: more than %d of its regions no longer exist; start without a cursor"
-                                .formatted(MAX_MERGED_BOUNDARIES));
-            }
-        }
-
-        private void splitAtEndOf(RegionRef region, Deadline deadline) {
-            if (progress().split(start, region.range())) {
-                new Subrange(region.range().endExclusive(), false).connect(deadline);
-            }
-        }
-
-        private void open(Deadline deadline) {
-            SubrangeState state = progress().subrange(start);
-            streamSync = lastStartedSync;
-            if (syncs.headMap(streamSync, true).isEmpty()) { // for example, they have timed out
-                finishedSync = streamSync;
-            }
-            boolean sync = finishedSync < streamSync;
-            Function<RegionRef, WatchRegionRequest> request =
-                    region ->
-                            WatchProgress.request(state, region).toBuilder().setSync(sync).build();
-            CompletableFuture<RegionStream> opening =
-                    isEstablished() && !disconnected
-                            ? transport.replace(start, request, deadline)
-                            : transport.open(start, request, deadline);
-            then(
-                    opening.thenApply(RangeWatcher.this::track),
-                    stream -> onOpened(stream, deadline),
-                    this::onFailure);
-        }
-
-        private void onOpened(RegionStream stream, Deadline deadline) {
-            // The route may have changed since it was looked up.
-            splitAtEndOf(stream.region(), isEstablished() ? reconnectDeadline() : deadline);
-            WatchRegionResponse first = stream.firstResponse();
-            if (first.hasPosition() && !progress().subrange(start).hasPosition()) {
-                progress().moveTo(start, stream.region().regionId(), first.getPosition());
-            }
-            rejectionDeadline = null;
-            if (!opened) {
-                opened = true;
-                unopenedSubranges--;
-            }
-            if (disconnected) {
-                disconnected = false;
-                if (--disconnectedSubranges == 0) {
-                    callListener(listener::onReconnected);
-                }
-            }
-            if (isEstablished()) {
-                onResponse(stream, first);
-                return;
-            }
-            afterEstablishment.add(() -> onResponse(stream, first));
-            if (unopenedSubranges == 0) {
-                establish();
-            }
-        }
-
-        private void onResponse(RegionStream stream, WatchRegionResponse response) {
-            progressChanged = true;
-            serving = null;
-            if (response.getHistoryLost()) {
-                release(stream);
-                progress().resync(start);
-                reconnect();
-                return;
-            }
-            if (unite(stream, response, subranges.lowerEntry(start))
-                    || unite(stream, response, subranges.higherEntry(start))) {
-                return;
-            }
-            serving = stream;
-            then(
-                    stream.next(),
-                    next -> {
-                        if (serving != stream) {
-                            return;
-                        }
-                        if (!next.getHistoryLost()) {
-                            backoff = null;
-                        }
-                        onResponse(stream, next);
-                    },
-                    failure -> {
-                        if (serving == stream) {
-                            serving = null;
-                            release(stream);
-                            onFailure(failure);
-                        }
-                    });
-            progress().advance(start, response);
-            if (response.getSynced()) {
-                finishedSync = streamSync;
-            }
-            reopenForSync();
-        }
-
-        /**
-         * Concurrent syncs share the next stream, so they cannot keep each other from finishing.
-         */
-        void reopenForSync() {
-            RegionStream stream = serving;
-            if (stream != null && finishedSync == streamSync && streamSync < lastStartedSync) {
-                serving = null;
-                release(stream);
-                connect(Deadline.after(SYNC_REOPEN_TIMEOUT, ended::get));
-            }
-        }
-
-        /** Replaces two streams to a merged region with one, as soon as their positions meet. */
-        private boolean unite(
-                RegionStream stream,
-                WatchRegionResponse response,
-                Map.@Nullable Entry<Bytes, Subrange> adjacent) {
-            if (adjacent == null) {
-                return false;
-            }
-            Subrange neighbor = adjacent.getValue();
-            RegionStream other = neighbor.serving;
-            if (other == null
-                    || !hasSameHistory(other.region(), stream.region())
-                    || !progress().advanceAndUnite(start, response, neighbor.start)) {
-                return false;
-            }
-            neighbor.serving = null;
-            release(other);
-            release(stream);
-            boolean isLeft = start.compareTo(neighbor.start) < 0;
-            subranges.remove(isLeft ? neighbor.start : start);
-            Subrange united = isLeft ? this : neighbor;
-            united.finishedSync = Math.min(finishedSync, neighbor.finishedSync);
-            united.connect(reconnectDeadline());
-            return true;
-        }
-
-        private void onFailure(Throwable failure) {
-            FlareDbException cause = isEstablished() ? asTransient(failure) : null;
-            if (cause == null) {
-                fail(failure);
-                return;
-            }
-            if (!disconnected) {
-                disconnected = true;
-                manager.metrics().watchDisconnected();
-                if (disconnectedSubranges++ == 0) {
-                    callListener(() -> listener.onDisconnected(cause));
-                }
-            }
-            reconnect();
-        }
-
-        /** Returns the failure as an exception of the API, or null if it ends the watch. */
-        private @Nullable FlareDbException asTransient(Throwable failure) {
-            if (failure instanceof RetryableException) {
-                return new UnavailableException(String.valueOf(failure.getMessage()), failure);
-            }
-            if (!(failure instanceof FlareDbException known)
-                    || known instanceof AccessDeniedException
-                    || known instanceof InvalidRequestException) {
-                return null;
-            }
-            if (known instanceof UnavailableException
-                    || ErrorClassifier.isRejectedByServer(known)) {
-                return known;
-            }
-            if (rejectionDeadline == null) {
-                rejectionDeadline = Deadline.after(REJECTION_TIMEOUT);
-            }
-            return rejectionDeadline.isExpired() ? null : known;
-        }
-
-        private void reconnect() {
-            if (backoff == null) {
-                backoff = new Backoff(MIN_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
-            }
-            manager.timer()
-                    .after(
-                            backoff.nextDelayNanos(),
-                            () -> submit(() -> connect(reconnectDeadline())));
-        }
-    }
-
-    /** A stream from before a merge may be at a position that the merged region cannot serve. */
-    private static boolean hasSameHistory(RegionRef first, RegionRef second) {
-        return first.regionId() == second.regionId()
-                && first.context().getRegionEpoch().getVersion()
-                        == second.context().getRegionEpoch().getVersion();
-    }
-
-    private Deadline reconnectDeadline() {
-        return Deadline.after(RECONNECT_ROUND, ended::get);
-    }
-
-    private RegionStream track(RegionStream stream) {
-        streams.add(stream);
-        if (ended.get()) { // end() may have missed this stream
-            release(stream);
-        }
-        return stream;
-    }
-
-    private void release(RegionStream stream) {
-        streams.remove(stream);
-        stream.cancel();
-    }
-
-    /** Submits one of two tasks when a future completes. */
-    private <T> void then(
-            CompletableFuture<T> future, Consumer<T> onSuccess, Consumer<Throwable> onFailure) {
-        future.whenComplete((value, error) ->
-                submit(
-                        error == null
-                                ? () -> onSuccess.accept(value)
-                                : () -> onFailure.accept(Futures.unwrap(error))));
-    }
-
-    private void submit(Runnable task) {
-        if (!ended.get()) {
-            tasks.add(task);
-            resume();
+            opening.connect(subrange.range().startInclusive(), from != null, deadline);
         }
     }
 
     @Override
     public void resume() {
-        if (wakeups.getAndIncrement() == 0) {
-            schedule();
+        loop.resume();
+    }
+
+    /** The part of the watcher that its loop runs. */
+    private final class Delivery implements WatcherLoop.Work, SubrangeStreams.Owner {
+        /**
+         * Establishing a watch needs no listener thread, so a listener can wait for a new watch.
+         */
+        @Override
+        public boolean mayBlock() {
+            return cursor != null && manager.mayBlock(listener);
         }
-    }
 
-    private void schedule() {
-        boolean mayBlock = mayBlock();
-        manager.execute(() -> run(mayBlock), mayBlock);
-    }
-
-    /** Establishing a watch needs no listener thread, so a listener can wait for a new watch. */
-    private boolean mayBlock() {
-        return isEstablished() && manager.mayBlock(listener);
-    }
-
-    private void run(boolean onListenerThread) {
-        long steps = 0;
-        for (int seen = wakeups.get(); seen != 0; seen = wakeups.addAndGet(-seen)) {
-            try {
-                boolean advanced = true;
-                while (advanced && !ended.get()) {
-                    if ((!onListenerThread && mayBlock())
-                            || (++steps > STEPS_BEFORE_YIELD
-                                    && manager.hasWaitingWatchers(onListenerThread))) {
-                        schedule(); // wakeups stays positive
-                        return;
-                    }
-                    advanced = step();
-                }
-            } catch (RuntimeException | Error e) {
-                fail(e);
+        /** Delivers one event, reports the progress, starts new syncs, or runs one task. */
+        @Override
+        public boolean step() {
+            if (!undelivered.isEmpty()) {
+                return deliverNext();
             }
-            if (ended.get()) {
-                if (!onListenerThread && mayBlock()) {
-                    schedule();
-                    return;
-                }
-                undelivered.clear();
-                tasks.clear();
-                reportFailure();
-            }
+            SubrangeStreams current = streams;
+            return (current != null && (reportProgress(current) || startSyncs(current)))
+                    || loop.runNextTask();
         }
-    }
 
-    /** Delivers one event or runs one task. Returns false if neither is possible. */
-    private boolean step() {
-        if (!undelivered.isEmpty()) {
+        private boolean deliverNext() {
             if (consumer != null && !consumer.isReady()) {
                 return false;
             }
@@ -525,26 +162,58 @@ public final class RangeWatcher implements WatchConsumer.Source {
             }
             return true;
         }
-        if (progressChanged) {
-            progressChanged = false;
-            WatchCursor reached = progress().cursor();
+
+        private boolean reportProgress(SubrangeStreams current) {
+            WatchCursor reached = current.pollProgress();
+            if (reached == null) {
+                return false;
+            }
             cursor = reached;
             if (consumer != null) {
                 consumer.onProgress(reached);
             }
-            finishSyncs();
+            current.finishSyncs();
             return true;
         }
-        if (lastStartedSync < lastSync.get()) {
-            lastStartedSync = lastSync.get();
-            subranges.values().forEach(Subrange::reopenForSync);
+
+        private boolean startSyncs(SubrangeStreams current) {
+            if (!syncs.startNew()) {
+                return false;
+            }
+            current.reopenForSync();
             return true;
         }
-        Runnable task = tasks.poll();
-        if (task != null) {
-            task.run();
+
+        @Override
+        public void onEstablished(WatchCursor start) {
+            cursor = start;
+            established.complete(RangeWatcher.this);
         }
-        return task != null;
+
+        @Override
+        public void onDisconnected(FlareDbException cause) {
+            callListener(() -> listener.onDisconnected(cause));
+        }
+
+        @Override
+        public void onReconnected() {
+            callListener(listener::onReconnected);
+        }
+
+        @Override
+        public void fail(Throwable failure) {
+            RangeWatcher.this.fail(failure);
+        }
+
+        @Override
+        public void afterEnd() {
+            undelivered.clear();
+            Throwable failure = unreportedFailure;
+            if (failure != null) {
+                unreportedFailure = null;
+                callListener(() -> listener.onError(failure));
+            }
+        }
     }
 
     /**
@@ -554,13 +223,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
      * established.
      */
     public CompletableFuture<Void> sync(Deadline deadline) {
-        CompletableFuture<Void> synced = new CompletableFuture<>();
-        synchronized (syncs) { // a task must not see the number before the future
-            long number = lastSync.get() + 1;
-            syncs.put(number, synced);
-            lastSync.set(number);
-            synced.whenComplete((done, error) -> syncs.remove(number));
-        }
+        CompletableFuture<Void> synced = syncs.add();
         manager.timer()
                 .poll(
                         synced,
@@ -573,39 +236,16 @@ public final class RangeWatcher implements WatchConsumer.Source {
                                                         + describe(range)
                                                         + " has not caught up"
                                                         + deadline.timeoutSuffix())));
-        if (ended.get()) { // end() may have missed this call
+        if (loop.isEnded()) { // end() may have missed this call
             failSyncs();
         }
         resume();
         return synced;
     }
 
-    private void finishSyncs() {
-        if (!syncs.isEmpty() && !progress().isLoading()) {
-            long finished =
-                    subranges.values().stream()
-                            .mapToLong(each -> each.finishedSync)
-                            .min()
-                            .orElseThrow();
-            syncs.headMap(finished, true).values().forEach(each -> each.complete(null));
-        }
-    }
-
     private void failSyncs() {
-        syncs.values()
-                .forEach(each ->
-                        each.completeExceptionally(
-                                new RequestRejectedException(
-                                        "the watch of " + describe(range) + " has ended")));
-    }
-
-    private void reportFailure() {
-        Throwable failure = unreportedFailure;
-        if (failure == null) {
-            return;
-        }
-        unreportedFailure = null;
-        callListener(() -> listener.onError(failure));
+        syncs.failAll(() ->
+                new RequestRejectedException("the watch of " + describe(range) + " has ended"));
     }
 
     /** Returns false if the callback has failed, which ends the watch. */
@@ -643,10 +283,13 @@ public final class RangeWatcher implements WatchConsumer.Source {
     }
 
     private boolean end() {
-        if (!ended.compareAndSet(false, true)) {
+        if (!loop.end()) {
             return false;
         }
-        streams.forEach(this::release);
+        SubrangeStreams current = streams;
+        if (current != null) {
+            current.cancel();
+        }
         manager.unregister(this);
         failSyncs();
         return true;
