@@ -42,7 +42,10 @@ public final class CallbackPool implements Executor, AutoCloseable {
     @GuardedBy("this")
     private int virtualThreads;
 
-    /** Positive while the carriers are busy, in which case more virtual threads would not help. */
+    /**
+     * The virtual threads that still wait for a carrier thread. While one waits, all carriers are
+     * busy, so the pool starts no further virtual threads.
+     */
     @GuardedBy("this")
     private int unstartedVirtualThreads;
 

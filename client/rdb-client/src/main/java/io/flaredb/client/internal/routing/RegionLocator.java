@@ -355,7 +355,7 @@ public final class RegionLocator {
                                 ? lookUp(
                                         found.range().endExclusive(), Deadline.after(lookupTimeout))
                                 : CompletableFuture.completedFuture(found))
-                .exceptionally(ignored -> route);
+                .exceptionally(_ -> route);
     }
 
     private Route cacheRoute(RegionRoute response) {

@@ -51,7 +51,10 @@ public final class RelaySelector {
     /** After a pause, a server responds on all routes within this time. */
     private static final long TIE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    /** This long after the head start, another search may begin. A late response still counts. */
+    /**
+     * How long a search waits for the relays to respond. The next search may then begin, but a
+     * later response can still change the route.
+     */
     private static final long SEARCH_NANOS = TimeUnit.MILLISECONDS.toNanos(1_500);
 
     private static final long SEARCH_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
