@@ -52,12 +52,12 @@ done
 "$tools/java" scripts/RepackJars.java "$stage/native" "$netty_arch" "$stage"/lib/*.jar
 
 # jdeps finds the modules that classes refer to. java.desktop is omitted: only unused JavaBeans support in
-# libraries needs it. The added modules provide DNS lookups through JNDI, and the diagnostic tools for
-# operators: jcmd, Flight Recorder, remote JMX, and Java agents that export metrics.
+# libraries needs it. The added modules provide the diagnostic tools for operators: jcmd, Flight Recorder,
+# remote JMX, and Java agents that export metrics.
 modules=$("$tools/jdeps" --list-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
 modules=$(grep -Eo '^ *(java|jdk)\.[a-z.]+' <<<"$modules" | grep -v java.desktop | tr -d ' ' | tr '\n' ,)
-modules+=jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent,java.instrument,jdk.httpserver,java.net.http
+modules+=jdk.jcmd,jdk.jfr,jdk.management.agent,java.instrument,jdk.httpserver,java.net.http
 "$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
     --output "$stage/runtime"
 

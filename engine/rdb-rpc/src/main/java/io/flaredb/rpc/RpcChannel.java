@@ -9,9 +9,7 @@ import io.flaredb.net.connect.UserAgents;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
-import java.net.InetAddress;
 import java.security.Security;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -51,11 +49,7 @@ public final class RpcChannel {
     /** Like {@link #to}, but the receiver serves the connection on its event loops for clients. */
     public static NettyChannelBuilder forClientRequests(
             HostAndPort address, ChannelCredentials credentials) {
-        HostResolver resolver =
-                new HostResolver(
-                        address.host(),
-                        address.port(),
-                        host -> List.of(InetAddress.getAllByName(host)));
+        HostResolver resolver = new HostResolver(address.host(), address.port());
         NettyChannelBuilder builder =
                 NettyChannelBuilder.forAddress(
                         address.host(), address.port(), MonitoredTlsNegotiator.wrap(credentials));

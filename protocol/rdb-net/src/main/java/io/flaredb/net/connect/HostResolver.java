@@ -66,6 +66,11 @@ public final class HostResolver {
     /**
      * Creates a resolver for one channel. The host is a name, or an IP address without brackets.
      */
+    public HostResolver(String host, int port) {
+        this(host, port, name -> List.of(InetAddress.getAllByName(name)));
+    }
+
+    /** Creates a resolver that does not use the JVM's name service and its cache, for tests. */
     public HostResolver(String host, int port, Lookup lookup) {
         this.host = host;
         this.port = port;

@@ -264,8 +264,7 @@ public final class ChannelPool implements AutoCloseable {
             io.grpc.@Nullable Channel relayChannel,
             @Nullable RelaySelector selector) {
         ChannelActivityInterceptor activity = new ChannelActivityInterceptor();
-        HostResolver resolver =
-                new HostResolver(address.host(), address.port(), new CacheBypassingLookup());
+        HostResolver resolver = new HostResolver(address.host(), address.port());
         ConnectProgress progress = new ConnectProgress(resolver);
         IdentityInterceptor authentication = new IdentityInterceptor(identity);
         NettyChannelBuilder builder =
