@@ -1,6 +1,6 @@
 package io.flaredb.embedded;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;

@@ -4,7 +4,7 @@ import com.google.protobuf.Message;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.internal.concurrent.VirtualThreads;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.pd.PlacementDriverException;
@@ -92,7 +92,7 @@ final class EmbeddedPd {
     <Q, R> R change(
             MethodDescriptor<Q, R> method, Q request, String unknownOutcome, Deadline deadline) {
         try {
-            return VirtualThreads.start(() -> commit(method, request))
+            return AdminThreads.start(() -> commit(method, request))
                     .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                     .join();
         } catch (CompletionException e) {

@@ -3,7 +3,7 @@ package io.flaredb.client.internal.administration;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.concurrent.VirtualThreads;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.remote.RegionAdmin;
 import io.flaredb.client.internal.remote.RemoteBackend;
@@ -18,7 +18,7 @@ import java.util.function.LongFunction;
 
 /**
  * Runs administrative operations, each with the client's timeout, and waits for them. An operation
- * is blocking code on a virtual thread. An interrupt of the caller ends only the wait, and the
+ * is blocking code on its own thread. An interrupt of the caller ends only the wait, and the
  * operation continues. Thread-safe.
  */
 public final class AdminCalls {
@@ -50,7 +50,7 @@ public final class AdminCalls {
 
     private <T> CompletableFuture<T> start(BiFunction<Backend, Deadline, T> operation) {
         return runner.start(
-                deadline -> VirtualThreads.start(() -> operation.apply(backend, deadline)));
+                deadline -> AdminThreads.start(() -> operation.apply(backend, deadline)));
     }
 
     /** Rejects an embedded store. */

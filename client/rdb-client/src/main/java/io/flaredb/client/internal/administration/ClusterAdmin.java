@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.administration;
 
 import static io.flaredb.client.internal.administration.AdminCalls.remote;
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.Bytes;

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.administration;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
@@ -9,10 +9,10 @@ import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RegionInfo.Health;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.MemberProbe;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,10 +20,8 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
@@ -92,21 +90,9 @@ final class HealthCheck {
         };
     }
 
-    /**
-     * Uses a pool and not {@code Gatherers.mapConcurrent}, whose window does not advance past a
-     * slow probe. One unavailable region would then keep the later regions from being probed.
-     */
     private void probeAll(List<RegionInfo> regions) {
         Deadline lastStart = probeDeadline();
-        try (var pool =
-                Executors.newFixedThreadPool(PROBES_IN_FLIGHT, Thread.ofVirtual().factory())) {
-            join(
-                    Futures.forEach(
-                            regions,
-                            region ->
-                                    CompletableFuture.runAsync(
-                                            () -> probe(region, lastStart), pool)));
-        }
+        AdminThreads.forEach(regions, PROBES_IN_FLIGHT, region -> probe(region, lastStart));
     }
 
     private void probe(RegionInfo region, Deadline lastStart) {

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.administration;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;

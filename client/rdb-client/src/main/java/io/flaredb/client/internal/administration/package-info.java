@@ -1,6 +1,6 @@
 /**
  * The blocking administration of the cluster and of its users. Each operation is sequential code on
- * a virtual thread, for which the calling thread waits.
+ * its own thread, for which the calling thread waits.
  */
 @NullMarked
 package io.flaredb.client.internal.administration;

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.pd;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 
 import com.google.common.collect.Lists;
 import io.flaredb.client.AccessDeniedException;
@@ -8,7 +8,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
-import io.flaredb.client.internal.concurrent.VirtualThreads;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.MemberProbe;
@@ -87,7 +87,7 @@ public final class PdAdmin {
                             deadline,
                             minAttempt(method),
                             attempt ->
-                                    VirtualThreads.start(() ->
+                                    AdminThreads.start(() ->
                                             changeOnce(
                                                     method, request, attempt, unresolved::set))));
         } catch (UnavailableException | AccessDeniedException e) {
@@ -137,7 +137,7 @@ public final class PdAdmin {
     /** Asks each known member whether it responds as that member. */
     public List<MemberProbe> probeMembers(Deadline deadline) {
         GetClusterInfoResponse info = join(placement.clusterInfo(deadline));
-        return VirtualThreads.mapAll(
+        return AdminThreads.mapAll(
                 info.getMembersList(),
                 member ->
                         member.getId() == info.getResponder().getId()

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.remote;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -9,7 +9,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
-import io.flaredb.client.internal.concurrent.VirtualThreads;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.client.internal.remote.StoreMethod.Effect;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
@@ -183,7 +183,7 @@ public final class RegionAdmin {
         Deadline replicaDeadline =
                 Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
         List<Checksum> checksums =
-                VirtualThreads.mapAll(
+                AdminThreads.mapAll(
                         started.getRegion().getPeersList(),
                         peer -> fetchChecksum(started, peer, replicaDeadline));
         long index =

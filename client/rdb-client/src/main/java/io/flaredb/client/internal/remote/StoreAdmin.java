@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.remote;
 
-import static io.flaredb.client.internal.concurrent.VirtualThreads.join;
+import static io.flaredb.client.internal.concurrent.AdminThreads.join;
 
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.CompactionResult;

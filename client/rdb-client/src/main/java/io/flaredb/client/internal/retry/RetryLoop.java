@@ -2,7 +2,7 @@ package io.flaredb.client.internal.retry;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.concurrent.VirtualThreads;
+import io.flaredb.client.internal.concurrent.AdminThreads;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -111,7 +111,7 @@ public final class RetryLoop implements AutoCloseable {
     /** Like {@link #run(Deadline, Supplier)}, for attempts that block. Waits for the result. */
     @CanIgnoreReturnValue
     public <A> A call(Deadline deadline, Supplier<A> attempt) {
-        return VirtualThreads.join(run(deadline, () -> VirtualThreads.start(attempt)));
+        return AdminThreads.join(run(deadline, () -> AdminThreads.start(attempt)));
     }
 
     /** Runs attempts that may overlap. The first successful attempt determines the result. */
