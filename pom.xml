@@ -44,6 +44,9 @@
     <module>examples/java</module>
     <module>examples/spring-boot</module>
     <module>tests/rdb-cluster-tests</module>
+    <module>tests/rdb-harness</module>
+    <module>tests/rdb-simulation</module>
+    <module>tests/rdb-torture</module>
     <module>tests/rdb-it</module>
     <module>tests/rdb-fuzz</module>
     <module>tests/rdb-jetcd-client</module>
@@ -155,6 +158,16 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-testfaults</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-harness</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-torture</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

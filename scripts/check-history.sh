@@ -46,15 +46,15 @@ done
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 3
-mkdir -p tests/rdb-it/target || exit 3
-classpath=tests/rdb-it/target/torture.classpath
+mkdir -p tests/rdb-torture/target || exit 3
+classpath=tests/rdb-torture/target/torture.classpath
 # Build only if no other run holds the lock, as scripts/torture.sh does.
-exec 9>tests/rdb-it/target/.torture.lock || exit 3
+exec 9>tests/rdb-torture/target/.torture.lock || exit 3
 if flock -n 9; then
-    (maven . -pl :rdb-it -am verify dependency:build-classpath \
-        -Dmdep.outputFile=target/torture.classpath -DskipTests -DskipITs) || exit 3
+    (maven . -pl :rdb-torture -am package dependency:build-classpath \
+        -Dmdep.outputFile=target/torture.classpath -DskipTests) || exit 3
 fi
 flock -s 9
 
-exec "$java_home/bin/java" -Xmx1g -cp "tests/rdb-it/target/test-classes:$(cat $classpath)" \
+exec "$java_home/bin/java" -Xmx1g -cp "tests/rdb-torture/target/classes:$(cat $classpath)" \
     io.flaredb.it.history.file.CheckHistory "$timeout" ${files[@]+"${files[@]}"}

@@ -4,7 +4,7 @@
 # Usage: scripts/mutate.sh [--seed N] [--minutes M] [MUTATION...]
 #        scripts/mutate.sh --seed N --replay [MUTATION...]
 #
-#   MUTATION     the name of a patch in tests/rdb-it/mutations, or the path of another patch (default: all in that
+#   MUTATION     the name of a patch in tests/rdb-simulation/mutations, or the path of another patch (default: all in that
 #                directory). The patch is applied to copies of the sources, which must not contain its changes.
 #   --seed N     the first seed (default: a new seed)
 #   --minutes M  the limit for each mutation (default: 10)
@@ -22,7 +22,7 @@ caller=$PWD
 cd "${script%/*}/.."
 . scripts/simulation-jvm.sh
 
-readonly mutations=$PWD/tests/rdb-it/mutations
+readonly mutations=$PWD/tests/rdb-simulation/mutations
 seed='' minutes='' is_replay='' patches=()
 
 while [ $# -gt 0 ]; do

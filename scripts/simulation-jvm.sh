@@ -2,7 +2,7 @@
 
 . scripts/java.sh
 
-readonly target=tests/rdb-it/target
+readonly target=tests/rdb-simulation/target
 
 usage_error() {
     local script=${0##*/}
@@ -27,7 +27,7 @@ build_simulation() {
     is_to_build=1 find_java && mkdir -p $target || return
     (
         flock 9
-        maven . -pl :rdb-it -am test-compile dependency:build-classpath -Dmdep.outputFile=target/simulate.classpath
+        maven . -pl :rdb-simulation -am test-compile dependency:build-classpath -Dmdep.outputFile=target/simulate.classpath
     ) 9>$target/.simulate.lock >&2 || return
     classpath=$target/test-classes:$(cat $target/simulate.classpath)
 }

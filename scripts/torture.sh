@@ -86,13 +86,13 @@ report=${report:-$PWD/torture-$seed}
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 3
-mkdir -p tests/rdb-it/target || exit 3
-classpath=tests/rdb-it/target/torture.classpath
+mkdir -p tests/rdb-torture/target || exit 3
+classpath=tests/rdb-torture/target/torture.classpath
 # Build only if no other run holds the lock, so that the jars of a running test are never replaced.
-exec 9>tests/rdb-it/target/.torture.lock || exit 3
+exec 9>tests/rdb-torture/target/.torture.lock || exit 3
 if flock -n 9; then
-    (maven . -pl :rdb-it -am verify dependency:build-classpath \
-        -Dmdep.outputFile=target/torture.classpath -DskipTests -DskipITs) || exit 3
+    (maven . -pl :rdb-torture -am package dependency:build-classpath \
+        -Dmdep.outputFile=target/torture.classpath -DskipTests) || exit 3
 else
     echo "torture: another run is in progress; skipping the build" >&2
 fi
@@ -101,7 +101,7 @@ flock -s 9
 run=("$java_home/bin/java"
     -Xmx1g -Djava.awt.headless=true --enable-native-access=ALL-UNNAMED
     -Dsun.misc.unsafe.memory.access=allow
-    -cp "tests/rdb-it/target/test-classes:$(cat $classpath)" io.flaredb.it.torture.Torture
+    -cp "tests/rdb-torture/target/classes:$(cat $classpath)" io.flaredb.it.torture.Torture
     --seed "$seed" --minutes "$minutes" --faults "$faults" --servers "$servers"
     --regions "$regions" --clients "$clients" --rate "$rate" --report "$report"
     ${reads:+--read-mode "$reads"} ${tls:+--tls})

@@ -87,6 +87,17 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-harness</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <!-- TortureIT runs it, and RollingUpgradeIT uses its workloads. -->
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-torture</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-testcerts</artifactId>
       <scope>test</scope>
     </dependency>
@@ -242,7 +253,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
           <systemPropertyVariables>
-            <!-- The simulation observes this backend. The manifest of rdb-cli would add Logback. -->
+            <!-- The manifest of rdb-cli would add Logback. -->
             <slf4j.provider>org.slf4j.jul.JULServiceProvider</slf4j.provider>
           </systemPropertyVariables>
         </configuration>

@@ -135,7 +135,7 @@ class SourceTreeTest {
     @Test
     void everyMutationOfTheSimulationApplies() {
         trackedFiles().stream()
-                .filter(file -> file.startsWith("tests/rdb-it/mutations/"))
+                .filter(file -> file.startsWith("tests/rdb-simulation/mutations/"))
                 .forEach(patch -> git("apply", "--check", patch));
     }
 

@@ -1,6 +1,6 @@
 /**
  * Tests of the source tree as a whole. The subpackages contain the integration tests, which run
- * FlareDB as separate processes from the built jar, and the tools that those tests use.
+ * FlareDB as separate processes from the built jar.
  */
 @NullMarked
 package io.flaredb.it;

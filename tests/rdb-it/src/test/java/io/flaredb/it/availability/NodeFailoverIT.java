@@ -5,11 +5,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
-import io.flaredb.it.cluster.ReplicaInspector;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
+import io.flaredb.it.process.ReplicaInspector;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;

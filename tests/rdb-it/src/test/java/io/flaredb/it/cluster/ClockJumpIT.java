@@ -12,6 +12,8 @@ import io.flaredb.it.fault.FakeClock;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

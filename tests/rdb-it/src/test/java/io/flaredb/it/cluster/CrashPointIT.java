@@ -9,6 +9,8 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;
 import java.time.Duration;

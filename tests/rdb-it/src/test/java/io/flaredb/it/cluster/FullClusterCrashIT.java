@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.load.Load;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.load.Load;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -11,6 +11,8 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

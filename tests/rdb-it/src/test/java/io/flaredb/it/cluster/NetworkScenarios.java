@@ -10,6 +10,8 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;

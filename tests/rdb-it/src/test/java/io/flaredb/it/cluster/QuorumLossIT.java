@@ -14,6 +14,8 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;

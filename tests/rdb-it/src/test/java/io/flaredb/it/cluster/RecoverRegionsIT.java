@@ -8,6 +8,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -15,6 +15,7 @@ import io.flaredb.it.load.Load;
 import io.flaredb.it.load.Pacer;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeCluster;
+import io.flaredb.it.process.ReplicaInspector;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;

@@ -12,6 +12,7 @@ import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
+import io.flaredb.it.process.ReplicaInspector;
 import io.flaredb.proto.pd.PdMember;
 import java.nio.file.Path;
 import java.time.Duration;

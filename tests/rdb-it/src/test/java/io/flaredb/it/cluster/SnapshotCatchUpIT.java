@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Queue;

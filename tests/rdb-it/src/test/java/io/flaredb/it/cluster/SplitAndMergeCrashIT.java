@@ -12,6 +12,8 @@ import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,6 +1,6 @@
 /**
  * Tests of multi-process clusters under server crashes, membership changes, clock jumps and network
- * partitions. {@link io.flaredb.it.cluster.ReplicatedCluster} manages the processes and is owned by
+ * partitions. {@link io.flaredb.it.process.ReplicatedCluster} manages the processes and is owned by
  * the test thread.
  */
 @NullMarked

@@ -2,8 +2,8 @@ package io.flaredb.it.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.it.cluster.ReplicatedCluster;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.FlareDb;
-import io.flaredb.it.cluster.ReplicaInspector;
-import io.flaredb.it.cluster.ReplicatedCluster;
 import io.flaredb.it.fault.DiskErrors;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -5,11 +5,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
-import io.flaredb.it.cluster.ReplicaInspector;
-import io.flaredb.it.cluster.ReplicatedCluster;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.ReplicaInspector;
+import io.flaredb.it.process.ReplicatedCluster;
 import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.io.InputStream;
