@@ -38,6 +38,9 @@ public interface TaskScheduler {
      */
     Executor virtualThreads(String name);
 
-    /** Like {@link #virtualThreads}, for long native calls, which would pin a carrier thread. */
+    /**
+     * Like {@link #virtualThreads}, for tasks that must not wait for a free carrier, or would pin
+     * one: with long native calls, or by loading many classes. Pinned carriers can deadlock JDK 25.
+     */
     Executor platformThreads(String name);
 }

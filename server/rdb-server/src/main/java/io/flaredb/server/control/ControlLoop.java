@@ -77,8 +77,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
         this.onFatal = onFatal;
         this.scheduler = scheduler;
         this.thread = scheduler.newSerialExecutor(name);
-        this.workers = scheduler.virtualThreads(name + "-worker");
-        this.procedureThreads = scheduler.virtualThreads(name + "-procedure");
+        this.workers = scheduler.platformThreads(name + "-worker");
+        this.procedureThreads = scheduler.platformThreads(name + "-procedure");
     }
 
     public TaskScheduler scheduler() {
@@ -170,6 +170,25 @@ public final class ControlLoop implements Executor, AutoCloseable {
             body.run();
             return true;
         });
+    }
+
+    /**
+     * Reports one step as a procedure of its own, but needs no thread. Loop only.
+     *
+     * @return completes like the step, on the loop
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> track(
+            String name, RegionId region, String state, CompletableFuture<T> step) {
+        var run = new Transition.Run(name);
+        report(new Transition(region, run, state, null));
+        return step.whenCompleteAsync(
+                (_, failure) ->
+                        report(
+                                Transition.end(
+                                        region,
+                                        run,
+                                        failure == null ? null : Futures.unwrap(failure))),
+                this);
     }
 
     void setSuspended(Coroutine<?> procedure, boolean isSuspended) {

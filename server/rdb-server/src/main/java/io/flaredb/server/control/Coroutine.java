@@ -10,7 +10,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs a procedure of a {@link ControlLoop} as sequential code on a virtual thread.
+ * Runs a procedure of a {@link ControlLoop} as sequential code on its own thread.
  *
  * <ul>
  *   <li>The code between two calls of {@link #await} is one event of the loop. The loop's thread
@@ -22,12 +22,16 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * <p>Do not start or suspend a procedure while holding a lock, because it runs on another thread.
+ *
+ * <p>The thread is not virtual, because the loop would then wait for a free carrier. A stalled
+ * disk, or the application of an embedded store, can occupy all carriers. Callers must therefore
+ * bound the number of their procedures.
  */
 public final class Coroutine<T extends @Nullable Object> {
     private static final ScopedValue<Coroutine<?>> CURRENT = ScopedValue.newInstance();
 
     private final ControlLoop loop;
-    private final String name;
+    private final Transition.Run run;
     private final @Nullable RegionId region; // null if the transitions are not reported
     private final CompletableFuture<T> result = new CompletableFuture<>();
 
@@ -44,13 +48,16 @@ public final class Coroutine<T extends @Nullable Object> {
 
     Coroutine(ControlLoop loop, String name, @Nullable RegionId region) {
         this.loop = loop;
-        this.name = name;
+        this.run = new Transition.Run(name);
         this.region = region;
     }
 
     /** Reports that the current procedure enters a state, and waits for that state's event. */
     public static <V extends @Nullable Object> V await(String state, CompletableFuture<V> event) {
-        current().report(state, null);
+        Coroutine<?> self = current();
+        if (self.region != null) {
+            self.loop.report(new Transition(self.region, self.run, state, null));
+        }
         return await(event);
     }
 
@@ -118,24 +125,14 @@ public final class Coroutine<T extends @Nullable Object> {
         if (!outcome.isDone() || stopping) {
             return;
         }
-        if (outcome.isCompletedExceptionally()) {
-            Throwable failure = Futures.failureOf(outcome);
-            report(Transition.FAILED, failure);
-            result.completeExceptionally(failure);
-        } else {
-            report(Transition.FINISHED, null);
-            result.complete(outcome.resultNow());
-        }
-    }
-
-    private void report(String state, @Nullable Throwable failure) {
+        Throwable failure = outcome.isCompletedExceptionally() ? Futures.failureOf(outcome) : null;
         if (region != null) {
-            loop.report(new Transition(region, this, state, failure));
+            loop.report(Transition.end(region, run, failure));
         }
-    }
-
-    @Override
-    public String toString() {
-        return name;
+        if (failure == null) {
+            result.complete(outcome.resultNow());
+        } else {
+            result.completeExceptionally(failure);
+        }
     }
 }

@@ -75,7 +75,7 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
             long clusterId,
             long ownStoreId,
             ToLongFunction<Region> sizeBytes) {
-        this.threads = environment.scheduler().virtualThreads("store-admin");
+        this.threads = environment.scheduler().platformThreads("store-admin");
         this.stores = stores;
         this.credentials = environment.channelCredentials();
         this.refresh = refresh;

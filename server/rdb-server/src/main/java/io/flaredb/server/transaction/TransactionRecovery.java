@@ -1,14 +1,11 @@
 package io.flaredb.server.transaction;
 
-import static io.flaredb.server.control.Coroutine.await;
-
 import com.google.common.collect.Lists;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
@@ -33,6 +30,8 @@ import java.util.function.Predicate;
  */
 final class TransactionRecovery {
     private static final int MAX_IDS_PER_ENTRY = 4_096;
+    private static final CompletableFuture<Void> NOTHING_TO_DO =
+            CompletableFuture.completedFuture(null);
 
     private final ControlLoop loop;
     private final ParticipantClient cluster;
@@ -89,13 +88,9 @@ final class TransactionRecovery {
                 PartId id = new PartId(tenure.peer().id(), part.command().id());
                 CompletableFuture<?> last = seen.get(id);
                 if (last == null) { // its coordinator is probably alive
-                    last = CompletableFuture.completedFuture(null);
+                    last = NOTHING_TO_DO;
                 } else if (last.isDone()) {
-                    last =
-                            loop.start(
-                                    "PartRecovery",
-                                    id.region(),
-                                    () -> recover(tenure, part.command()));
+                    last = Futures.started(() -> recover(tenure, part.command()));
                 }
                 parts.put(id, last);
             }
@@ -114,28 +109,31 @@ final class TransactionRecovery {
         obsolete.forEach(finishing::remove);
     }
 
-    /** Tries to end one prepared part. The result is whether it did. */
-    private boolean recover(LeaderTenure tenure, Command.Prepare part) {
-        // An abort is always safe in the anchor region, where the log orders it with the decision.
-        boolean commit = false;
-        if (!tenure.range().contains(part.anchor())) {
-            TxnStatusResponse status =
-                    await("QUERYING_ANCHOR", cluster.status(part.anchor(), part.id()));
-            if (!status.hasCommit()) {
-                return false;
-            }
-            commit = status.getCommit();
-        } else if (isCoordinated.test(part.id())) {
-            return false;
+    /** Tries to end one prepared part. It is no procedure, because thousands can be waiting. */
+    private CompletableFuture<Void> recover(LeaderTenure tenure, Command.Prepare part) {
+        if (tenure.range().contains(part.anchor())) {
+            // An abort is always safe here, where the log orders it with the decision.
+            return isCoordinated.test(part.id()) ? NOTHING_TO_DO : finish(tenure, part.id(), false);
         }
-        if (tenure.transactions().part(part.id()) == null) {
-            return false;
+        return track(tenure, "QUERYING_ANCHOR", cluster.status(part.anchor(), part.id()))
+                .thenCompose(status ->
+                        status.hasCommit()
+                                ? finish(tenure, part.id(), status.getCommit())
+                                : NOTHING_TO_DO);
+    }
+
+    private CompletableFuture<Void> finish(LeaderTenure tenure, UUID id, boolean commit) {
+        if (tenure.transactions().part(id) == null) {
+            return NOTHING_TO_DO;
         }
-        await(
-                commit ? "COMMITTING" : "ABORTING",
-                propose(tenure, new Command.Finish(part.id(), commit)));
-        recovered.increment();
-        return true;
+        var finished = propose(tenure, new Command.Finish(id, commit));
+        return track(tenure, commit ? "COMMITTING" : "ABORTING", finished)
+                .thenRun(recovered::increment);
+    }
+
+    private <T> CompletableFuture<T> track(
+            LeaderTenure tenure, String state, CompletableFuture<T> step) {
+        return loop.track("PartRecovery", tenure.peer().id(), state, step);
     }
 
     private static CompletableFuture<?> propose(LeaderTenure tenure, Command command) {

@@ -15,7 +15,6 @@ import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
-import io.flaredb.server.control.Coroutine;
 import io.flaredb.server.control.Transition;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
@@ -36,7 +35,7 @@ public final class SimulatedStore {
     private final SimulatedCluster cluster;
     private final World world;
     private final long id;
-    private final Map<Coroutine<?>, Transition> procedures = new LinkedHashMap<>();
+    private final Map<Transition.Run, Transition> procedures = new LinkedHashMap<>();
     private Path directory;
     private SimulatedProcess process;
     private StoreNode node;

@@ -154,15 +154,15 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public Executor virtualThreads(String name) {
-        if (name.endsWith("-procedure")) {
-            return Coroutines::runInCurrentEvent;
-        }
-        // Of the other tasks, only the etcd services wait for futures.
+        // Only the etcd services wait for futures.
         return name.startsWith("etcd-") ? Coroutines.on(steps(name)) : steps(name);
     }
 
     @Override
     public Executor platformThreads(String name) {
+        if (name.endsWith("-procedure")) {
+            return Coroutines::runInCurrentEvent;
+        }
         // The apply thread blocks until a checksum's thread has started.
         return name.equals("region-checksum") ? Runnable::run : steps(name);
     }
