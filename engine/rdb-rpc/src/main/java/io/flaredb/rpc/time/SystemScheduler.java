@@ -7,6 +7,7 @@ import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
@@ -14,6 +15,7 @@ import java.util.random.RandomGenerator;
 /** The {@link TaskScheduler} of a real process. */
 final class SystemScheduler implements TaskScheduler {
     private static final long KEEP_ALIVE_SECONDS = 20;
+    static final int MAX_PLATFORM_THREADS = 32;
 
     private final RandomGenerator random = new SecureRandom();
 
@@ -64,6 +66,33 @@ final class SystemScheduler implements TaskScheduler {
 
     @Override
     public Executor platformThreads(String name) {
-        return task -> Thread.ofPlatform().daemon().name(name).start(task);
+        Semaphore free = new Semaphore(MAX_PLATFORM_THREADS);
+        return task -> {
+            if (!tryStart(name, task, free)) {
+                virtualThreads(name).execute(task);
+            }
+        };
+    }
+
+    private static boolean tryStart(String name, Runnable task, Semaphore free) {
+        if (!free.tryAcquire()) {
+            return false;
+        }
+        try {
+            Thread.ofPlatform()
+                    .daemon()
+                    .name(name)
+                    .start(() -> {
+                        try {
+                            task.run();
+                        } finally {
+                            free.release();
+                        }
+                    });
+            return true;
+        } catch (OutOfMemoryError noThread) {
+            free.release();
+            return false;
+        }
     }
 }

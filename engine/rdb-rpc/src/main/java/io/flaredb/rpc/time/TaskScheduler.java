@@ -41,6 +41,8 @@ public interface TaskScheduler {
     /**
      * Like {@link #virtualThreads}, for tasks that must not wait for a free carrier, or would pin
      * one: with long native calls, or by loading many classes. Pinned carriers can deadlock JDK 25.
+     * Beyond 32 concurrent tasks of one executor, or if no thread can start, it uses virtual
+     * threads.
      */
     Executor platformThreads(String name);
 }

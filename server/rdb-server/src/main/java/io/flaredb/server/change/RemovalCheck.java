@@ -51,7 +51,7 @@ final class RemovalCheck {
             absent += view.hasRegion() ? 0 : 1;
             enqueue(view.getRegion().getPeersList());
         }
-        // The replica has no leader, and too few of the peers that it knows respond to elect one.
+        // Use the hint only if the replica has no leader, and too few of its peers can elect one.
         if (2 * absent >= seen.size() && replica.state().leader() == null) {
             enqueue(hint.getPeersList());
         }

@@ -78,7 +78,7 @@ public final class CheckpointFile implements AutoCloseable {
      */
     public void update(PdCheckpoint received) {
         if (needsSave(offer(received)) && saving.compareAndSet(false, true)) {
-            scheduler.virtualThreads("pd-checkpoint").execute(this::saveLatest);
+            scheduler.platformThreads("pd-checkpoint").execute(this::saveLatest);
         }
     }
 

@@ -61,7 +61,7 @@ public final class DisputeFiles implements AutoCloseable {
     public void update(List<Region> disputes) {
         latest = Maps.uniqueIndex(disputes, Region::getId);
         if (!latest.equals(stored) && isQueued.compareAndSet(false, true)) {
-            scheduler.virtualThreads("disputes").execute(this::saveLatest);
+            scheduler.platformThreads("disputes").execute(this::saveLatest);
         }
     }
 

@@ -82,7 +82,7 @@ public final class PolicyFile implements AutoCloseable {
     public void update(long clusterId, AccessPolicy policy) {
         enforce(PushPolicyRequest.newBuilder().setClusterId(clusterId).setPolicy(policy).build());
         if (revision() > storedRevision && saving.compareAndSet(false, true)) {
-            scheduler.virtualThreads("policy-save").execute(this::saveInBackground);
+            scheduler.platformThreads("policy-save").execute(this::saveInBackground);
         }
     }
 

@@ -152,7 +152,7 @@ public final class LockWaiter {
 
     /**
      * Ties the reservation of a prepare that has just succeeded to its locks. A pass does this
-     * before it grants reads, so it cannot affect the reservation of the transaction's next run.
+     * before it grants reads, among which may be the first of the transaction's next run.
      */
     void noteEnd(ReadReservations reservations) {
         if (!isEndNoted && isDone()) {

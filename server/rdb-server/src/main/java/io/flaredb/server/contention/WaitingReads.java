@@ -20,7 +20,7 @@ import java.util.concurrent.CompletableFuture;
  *   <li>They are granted in the order of their {@link Rank}.
  *   <li>A read waits for the older reservations that expect to write its keys.
  *   <li>It waits for the writes that reservations have delayed since before its transaction or
- *       update began its current run, or attempt. A run waits only for older writes, so these waits
+ *       update began its current attempt. An attempt waits only for older writes, so these waits
  *       form no cycle.
  *   <li>A shared read also waits for the cool-down of a write that readers have delayed.
  * </ol>

@@ -277,6 +277,10 @@ public final class ControlLoop implements Executor, AutoCloseable {
         observer.accept(transition);
     }
 
+    private synchronized void stopProcedures() {
+        List.copyOf(suspended).forEach(Coroutine::stop);
+    }
+
     private void failSubmitted() {
         submitted.forEach(each ->
                 each.completeExceptionally(
@@ -284,19 +288,20 @@ public final class ControlLoop implements Executor, AutoCloseable {
     }
 
     /**
-     * Waits for the running event, and drops all others. Procedures take no further step, as in a
-     * crash, and their threads end. Idempotent.
+     * Waits for the running event, and drops all others. Procedures only clean up, and their
+     * threads end. Idempotent.
      */
     @Override
     public void close() {
         closed = true;
         if (!thread.isShutdown()) {
             thread.execute(() -> {
-                List.copyOf(suspended).forEach(Coroutine::stop);
+                stopProcedures();
                 thread.shutdownNow(); // from another thread, it would interrupt the running event
             });
         }
         thread.close();
+        stopProcedures(); // an interrupt of this thread drops the queued task
         failSubmitted();
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.server.control;
 
 import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.RegionId;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -21,11 +22,11 @@ import org.jspecify.annotations.Nullable;
  *       run, the thread ends, and the result never completes.
  * </ul>
  *
- * <p>Do not start or suspend a procedure while holding a lock, because it runs on another thread.
+ * <p>Do not start a procedure or call {@code await} while holding a lock.
  *
- * <p>The thread is not virtual, because the loop would then wait for a free carrier. A stalled
- * disk, or the application of an embedded store, can occupy all carriers. Callers must therefore
- * bound the number of their procedures.
+ * <p>The loop waits for the procedure's thread, so that is a {@linkplain
+ * TaskScheduler#platformThreads platform thread} unless many procedures run. A virtual thread needs
+ * a free carrier, and a stalled disk or the application of an embedded store can occupy them all.
  */
 public final class Coroutine<T extends @Nullable Object> {
     private static final ScopedValue<Coroutine<?>> CURRENT = ScopedValue.newInstance();

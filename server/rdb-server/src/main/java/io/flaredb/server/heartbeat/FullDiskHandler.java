@@ -52,7 +52,7 @@ final class FullDiskHandler {
         if (space.shouldFillReserveFile() && reserveFileWrite.isDone()) {
             reserveFileWrite =
                     CompletableFuture.runAsync(
-                            space::fillReserveFile, scheduler.virtualThreads("reserve-file"));
+                            space::fillReserveFile, scheduler.platformThreads("reserve-file"));
         }
     }
 

@@ -109,7 +109,7 @@ final class TransactionRecovery {
         obsolete.forEach(finishing::remove);
     }
 
-    /** Tries to end one prepared part. It is no procedure, because thousands can be waiting. */
+    /** Tries to end one prepared part. Thousands can be waiting, so it takes no thread. */
     private CompletableFuture<Void> recover(LeaderTenure tenure, Command.Prepare part) {
         if (tenure.range().contains(part.anchor())) {
             // An abort is always safe here, where the log orders it with the decision.

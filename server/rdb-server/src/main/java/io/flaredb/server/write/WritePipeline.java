@@ -64,7 +64,7 @@ public final class WritePipeline {
                 this::awaitKeys, // the locks of transactions, and reserved keys
                 this::checkLeases, // the leases in other regions to which it attaches keys
                 this::admit, // disk space and memory; no restore and no backlog of expiries
-                this::countInFlight, // a transfer of leadership or a merge rejects it, or waits
+                this::countInFlight, // no leader transfer or merge; a later transfer waits for it
                 this::awaitBandwidth, // bulk data enters the log only as fast as it commits
                 this::awaitSnapshotCut, // a read snapshot that is being cut
                 this::replicate, // the Raft log, if the tenure continues, and the state machine

@@ -15,6 +15,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -47,6 +48,32 @@ class ControlLoopTest {
         loop.signal();
 
         assertThat(met.join()).isTrue();
+    }
+
+    @Test
+    void interruptedCloseStillEndsTheProcedures() {
+        AtomicBoolean cleanedUp = new AtomicBoolean();
+        loop.spawn(() -> {
+            try {
+                await(new CompletableFuture<Boolean>());
+            } finally {
+                cleanedUp.set(true);
+            }
+        });
+        CompletableFuture<Boolean> busy = new CompletableFuture<>();
+        loop.execute(() -> {
+            busy.complete(true);
+            while (!Thread.currentThread().isInterrupted()) {
+                LockSupport.park();
+            }
+        });
+        busy.join();
+
+        Thread.currentThread().interrupt();
+        loop.close();
+
+        assertThat(Thread.interrupted()).isTrue();
+        assertThat(cleanedUp).isTrue();
     }
 
     @Test

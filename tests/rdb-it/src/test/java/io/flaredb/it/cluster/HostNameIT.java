@@ -110,8 +110,8 @@ class HostNameIT {
         FlareProcess writer =
                 FlareProcess.start(
                         Installation.program(WriterMain.class.getName(), pdAddress),
-                        // With this TTL, a cached address never expires.
-                        Map.of("JDK_JAVA_OPTIONS", hostsFileFlag() + " -Dsun.net.inetaddr.ttl=-1"));
+                        // The deployment guide advises this TTL if all addresses change.
+                        Map.of("JDK_JAVA_OPTIONS", hostsFileFlag() + " -Dsun.net.inetaddr.ttl=1"));
         processes.put("writer", writer);
         return writer;
     }

@@ -19,8 +19,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The threads are not virtual. A first request loads many classes, and a virtual thread is
  * pinned while it loads a class. On JDK 25, the pinned threads can occupy all carriers while they
- * wait for a monitor that depends only on an unmounted virtual thread. Class loading then stops in
- * the whole JVM.
+ * wait for a monitor for which an unmounted virtual thread is next in line. Class loading then
+ * stops in the whole JVM.
  */
 public final class AdminThreads {
     private static final ThreadFactory THREADS =

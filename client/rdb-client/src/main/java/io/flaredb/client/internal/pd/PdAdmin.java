@@ -65,7 +65,7 @@ public final class PdAdmin {
                 placement.callWithRetry(
                         deadline,
                         minAttempt(method),
-                        attempt -> connection.callLeader(method, request::apply, attempt)));
+                        attempt -> connection.callLeader(method, request, attempt)));
     }
 
     /**
