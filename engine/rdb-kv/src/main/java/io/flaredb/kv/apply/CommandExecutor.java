@@ -89,7 +89,9 @@ final class CommandExecutor {
     }
 
     /**
-     * Executes one command of the log entry at {@code index}.
+     * Executes one command of the log entry at {@code index}. A failure that depends on stored data
+     * must be a result and not an exception, which is not stored for deduplication. A delayed
+     * duplicate could otherwise succeed.
      *
      * @throws IllegalArgumentException if the command is invalid; it then changes no key
      * @throws BlockedException if a transaction has locked one of its keys, or the entry has done
@@ -336,10 +338,6 @@ final class CommandExecutor {
         }
     }
 
-    /**
-     * Returns a failure as a result instead of throwing, so that it is stored for deduplication.
-     * Otherwise a delayed duplicate could succeed after the client has received the failure.
-     */
     private CommandResult increment(long index, Bytes key, long delta, ExpiryChange expiry) {
         OptionalLong current = readCounter(key);
         if (current.isEmpty()) {

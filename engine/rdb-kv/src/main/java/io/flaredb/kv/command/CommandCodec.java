@@ -41,8 +41,7 @@ import java.util.function.Function;
  *                     [u8 4][u64 TTL ms] if the key is created
  * </pre>
  *
- * <p>{@link LeaseCommandCodec}, {@link TransactionCommandCodec} and {@link RaftCommandCodec} use
- * the other tags.
+ * <p>The other codecs of this package share its tags; see {@link RaftCommandCodec}.
  */
 final class CommandCodec {
     private static final byte RAW_PUT = 1;

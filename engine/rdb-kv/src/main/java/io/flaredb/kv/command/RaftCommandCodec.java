@@ -51,7 +51,8 @@ import java.util.List;
  *                   [u64 owner, or 0]
  * </pre>
  *
- * <p>This class and {@link CommandCodec} share one tag space.
+ * <p>All {@code *CommandCodec} classes share one tag space. A new entry takes the highest tag plus
+ * one, because the gaps were used before.
  */
 public final class RaftCommandCodec {
     private static final byte UPDATE_REGION = 6;

@@ -52,7 +52,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.RAW_PUT,
                             BatchCommand::getRawPut,
@@ -64,7 +66,9 @@ public final class KvMethod<Q, R> {
             define(Kind.READ, FlareKvGrpc.getRawGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.RAW_GET,
                             BatchCommand::getRawGet,
@@ -77,7 +81,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.RAW_DELETE,
                             BatchCommand::getRawDelete,
@@ -90,20 +96,26 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<RawBatchGetRequest, RawBatchGetResponse> RAW_BATCH_GET =
             define(Kind.READ, FlareKvGrpc.getRawBatchGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<RawBatchPutRequest, RawBatchPutResponse> RAW_BATCH_PUT =
             define(Kind.WRITE, FlareKvGrpc.getRawBatchPutMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> RAW_DELETE_RANGE =
@@ -112,7 +124,9 @@ public final class KvMethod<Q, R> {
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CountRequest, CountResponse> RAW_COUNT =
@@ -120,7 +134,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CompareAndSwapRequest, CompareAndSwapResponse> COMPARE_AND_SWAP =
@@ -128,7 +144,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.COMPARE_AND_SWAP,
                             BatchCommand::getCompareAndSwap,
@@ -144,7 +162,7 @@ public final class KvMethod<Q, R> {
                                     q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                             .key(q -> q.getKey())
                             .error(
-                                    r -> r.getRegionError(),
+                                    r -> r.hasRegionError() ? r.getRegionError() : null,
                                     (r, v) -> r.toBuilder().setRegionError(v))
                             .batched(
                                     RequestCase.COMPARE_AND_DELETE,
@@ -158,7 +176,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.CAS_PUT,
                             BatchCommand::getCasPut,
@@ -171,7 +191,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.CAS_INCREMENT,
                             BatchCommand::getCasIncrement,
@@ -184,7 +206,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.CAS_EXPIRE,
                             BatchCommand::getCasExpire,
@@ -196,7 +220,9 @@ public final class KvMethod<Q, R> {
             define(Kind.READ, FlareKvGrpc.getCasGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.CAS_GET,
                             BatchCommand::getCasGet,
@@ -208,7 +234,9 @@ public final class KvMethod<Q, R> {
             define(Kind.READ, FlareKvGrpc.getCasGetVersionMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
@@ -216,27 +244,35 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CasBatchGetRequest, CasBatchGetResponse> CAS_BATCH_GET =
             define(Kind.READ, FlareKvGrpc.getCasBatchGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CasBatchRequest, CasBatchResponse> CAS_BATCH =
             define(Kind.WRITE, FlareKvGrpc.getCasBatchMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CommitRequest, CommitResponse> COMMIT =
             define(Kind.WRITE, FlareKvGrpc.getCommitMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.COMMIT,
                             BatchCommand::getCommit,
@@ -249,7 +285,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.TXN_PREPARE,
                             BatchCommand::getTxnPrepare,
@@ -261,7 +299,9 @@ public final class KvMethod<Q, R> {
             define(Kind.REPEATABLE, FlareKvInternalGrpc.getTxnFinishMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.TXN_FINISH,
                             BatchCommand::getTxnFinish,
@@ -273,7 +313,9 @@ public final class KvMethod<Q, R> {
             define(Kind.READ, FlareKvInternalGrpc.getTxnStatusMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> CAS_DELETE_RANGE =
@@ -282,7 +324,9 @@ public final class KvMethod<Q, R> {
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<CountRequest, CountResponse> CAS_COUNT =
@@ -290,7 +334,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<SnapshotOpenRequest, SnapshotOpenResponse> SNAPSHOT_OPEN =
@@ -298,7 +344,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RENEW =
@@ -306,7 +354,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RELEASE =
@@ -314,14 +364,18 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<SnapshotStepRequest, SnapshotStepResponse> SNAPSHOT_STEP =
             define(Kind.REPEATABLE, FlareKvInternalGrpc.getSnapshotStepMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<GetRestoreStateRequest, GetRestoreStateResponse>
@@ -329,7 +383,7 @@ public final class KvMethod<Q, R> {
                     define(Kind.READ, FlareKvInternalGrpc.getGetRestoreStateMethod())
                             .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                             .error(
-                                    r -> r.getRegionError(),
+                                    r -> r.hasRegionError() ? r.getRegionError() : null,
                                     (r, v) -> r.toBuilder().setRegionError(v))
                             .unary();
 
@@ -338,40 +392,50 @@ public final class KvMethod<Q, R> {
                     define(Kind.READ, FlareKvInternalGrpc.getExportExtensionsMethod())
                             .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                             .error(
-                                    r -> r.getRegionError(),
+                                    r -> r.hasRegionError() ? r.getRegionError() : null,
                                     (r, v) -> r.toBuilder().setRegionError(v))
                             .unary();
 
     public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
             define(Kind.REPEATABLE, FlareKvInternalGrpc.getRestoreRegionMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
             define(Kind.WRITE, FlareKvGrpc.getLeaseGrantMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LEASE_KEEP_ALIVE =
             define(Kind.REPEATABLE, FlareKvGrpc.getLeaseKeepAliveMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseRevokeRequest, LeaseRevokeResponse> LEASE_REVOKE =
             define(Kind.WRITE, FlareKvGrpc.getLeaseRevokeMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseGetRequest, LeaseGetResponse> LEASE_GET =
             define(Kind.READ, FlareKvGrpc.getLeaseGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseListRequest, LeaseListResponse> LEASE_LIST =
@@ -379,7 +443,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseKeysRequest, LeaseKeysResponse> LEASE_KEYS =
@@ -387,7 +453,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
@@ -395,13 +463,17 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                     .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseAddRangesRequest, LeaseAddRangesResponse> LEASE_ADD_RANGES =
             define(Kind.REPEATABLE, FlareKvInternalGrpc.getLeaseAddRangesMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<LeaseDeleteKeysRequest, LeaseDeleteKeysResponse>
@@ -411,7 +483,7 @@ public final class KvMethod<Q, R> {
                             .startKey(q -> q.getStartKey(), (q, v) -> q.toBuilder().setStartKey(v))
                             .endKey(q -> q.getEndKey(), (q, v) -> q.toBuilder().setEndKey(v))
                             .error(
-                                    r -> r.getRegionError(),
+                                    r -> r.hasRegionError() ? r.getRegionError() : null,
                                     (r, v) -> r.toBuilder().setRegionError(v))
                             .unary();
 
@@ -419,14 +491,18 @@ public final class KvMethod<Q, R> {
             define(Kind.RESOLVE, FlareKvGrpc.getResolveWriteMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_GET =
             define(Kind.READ, FlareKvInternalGrpc.getExtensionGetMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.EXTENSION_GET,
                             BatchCommand::getExtensionGet,
@@ -438,7 +514,9 @@ public final class KvMethod<Q, R> {
             define(Kind.READ, FlareKvInternalGrpc.getExtensionScanMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_WRITE =
@@ -446,7 +524,9 @@ public final class KvMethod<Q, R> {
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .requestId(q -> q.getRequestId(), (q, v) -> q.toBuilder().setRequestId(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .batched(
                             RequestCase.EXTENSION_WRITE,
                             BatchCommand::getExtensionWrite,
@@ -458,7 +538,9 @@ public final class KvMethod<Q, R> {
             define(Kind.REPEATABLE, FlareKvInternalGrpc.getExtensionRenewMethod())
                     .context(q -> q.getContext(), (q, v) -> q.toBuilder().setContext(v))
                     .key(q -> q.getKey())
-                    .error(r -> r.getRegionError(), (r, v) -> r.toBuilder().setRegionError(v))
+                    .error(
+                            r -> r.hasRegionError() ? r.getRegionError() : null,
+                            (r, v) -> r.toBuilder().setRegionError(v))
                     .unary();
 
     /** The effect of a method, which determines when a client may retry it. */
@@ -528,7 +610,8 @@ public final class KvMethod<Q, R> {
         private @Nullable Function<Q, ByteString> key;
         private @Nullable Field<Q, ByteString> startKey;
         private @Nullable Field<Q, ByteString> endKey;
-        private @Nullable Field<R, RegionError> regionError;
+        private @Nullable Function<R, @Nullable RegionError> findError;
+        private @Nullable BiFunction<R, RegionError, Message.Builder> setError;
 
         Definition(Kind kind, MethodDescriptor<Q, R> descriptor) {
             this.kind = kind;
@@ -565,8 +648,10 @@ public final class KvMethod<Q, R> {
         }
 
         Definition<Q, R> error(
-                Function<R, RegionError> get, BiFunction<R, RegionError, Message.Builder> set) {
-            regionError = new Field<>(get, set);
+                Function<R, @Nullable RegionError> find,
+                BiFunction<R, RegionError, Message.Builder> set) {
+            findError = find;
+            setError = set;
             return this;
         }
 
@@ -601,7 +686,8 @@ public final class KvMethod<Q, R> {
     private final @Nullable Function<Q, ByteString> key;
     private final @Nullable Field<Q, ByteString> startKey;
     private final @Nullable Field<Q, ByteString> endKey;
-    private final Field<R, RegionError> regionError;
+    private final Function<R, @Nullable RegionError> findError;
+    private final BiFunction<R, RegionError, Message.Builder> setError;
     private final @Nullable Batching<Q, R> batching;
 
     private KvMethod(Definition<Q, R> definition, @Nullable Batching<Q, R> batching) {
@@ -614,7 +700,8 @@ public final class KvMethod<Q, R> {
         this.key = definition.key;
         this.startKey = definition.startKey;
         this.endKey = definition.endKey;
-        this.regionError = required(definition.regionError, "error");
+        this.findError = required(definition.findError, "error");
+        this.setError = required(definition.setError, "error");
         this.batching = batching;
         ALL.add(this);
     }
@@ -712,17 +799,13 @@ public final class KvMethod<Q, R> {
 
     /** Returns the region error of a response, or null if the response contains a result. */
     public @Nullable RegionError regionError(R response) {
-        return unlessEmpty(regionError.getter().apply(response));
-    }
-
-    /** Returns null for the value of a field {@code region_error} that is not set. */
-    public static @Nullable RegionError unlessEmpty(RegionError error) {
-        return error.equals(RegionError.getDefaultInstance()) ? null : error;
+        return findError.apply(response);
     }
 
     /** Creates a response that contains only a region error. */
+    @SuppressWarnings("unchecked") // the builder comes from the response
     public R errorResponse(RegionError error) {
-        return regionError.with(emptyResponse(), error);
+        return (R) setError.apply(emptyResponse(), error).build();
     }
 
     public R emptyResponse() {

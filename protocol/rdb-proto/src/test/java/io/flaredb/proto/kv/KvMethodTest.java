@@ -55,7 +55,7 @@ class KvMethodTest {
             assertThat(List.of(method.key(ranged), method.endKey(ranged)))
                     .containsExactly(START, END);
         }
-        var error = RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()).build();
+        var error = RegionError.getDefaultInstance(); // of a kind that only a newer server knows
         assertThat(method.regionError(method.errorResponse(error))).isEqualTo(error);
         assertThat(method.regionError(method.emptyResponse())).isNull();
     }

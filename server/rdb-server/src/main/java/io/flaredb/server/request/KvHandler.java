@@ -53,7 +53,8 @@ import org.slf4j.LoggerFactory;
  *   <li>Validation against the size limits.
  *   <li>Authorization of every key and range.
  *   <li>Routing: the cluster, region, leader, epoch and key range checks.
- *   <li>Execution: ReadIndex and a read, or the stages of the {@link WritePipeline}.
+ *   <li>Execution: ReadIndex and a read, or a {@link WriteHandler} and the stages of the {@link
+ *       WritePipeline}.
  *   <li>Completion: error classification and metrics.
  * </ol>
  *

@@ -59,14 +59,14 @@ public final class WritePipeline {
      */
     private List<WriteStage> stages() {
         return List.of(
-                this::awaitExtension, // the extension's own queue, if the write belongs to one
+                this::awaitExtension, // the queue of an extension, such as the etcd API
                 this::delayFinish, // a commit's second phase waits to share a log entry
                 this::awaitKeys, // the locks of transactions, and reserved keys
                 this::checkLeases, // the leases in other regions to which it attaches keys
                 this::admit, // disk space and memory; no restore and no backlog of expiries
                 this::countInFlight, // no leader transfer or merge; a later transfer waits for it
                 this::awaitBandwidth, // bulk data enters the log only as fast as it commits
-                this::awaitSnapshotCut, // a read snapshot that is being cut
+                this::awaitSnapshotCut, // writes pause briefly while a read snapshot opens
                 this::replicate, // the Raft log, if the tenure continues, and the state machine
                 this::checkResult); // a blocked write returns to the first stage
     }
@@ -192,7 +192,7 @@ public final class WritePipeline {
 
     private Verdict checkResult(PendingWrite write) {
         ApplyResult applied = write.region().proposer().requireInRange(write.applied());
-        write.region().dispute().checkAcknowledgement();
+        write.region().dispute().checkAcknowledgement(); // fails if the replicas differ
         return switch (applied) {
             case ApplyResult.Completed(DedupResult.Expired(long minSessionStartMillis)) ->
                     throw RegionErrors.sessionExpired(minSessionStartMillis);

@@ -67,6 +67,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getTransferLeaderMethod(),
                         Effect.CHANGE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         change(
                 regionId,
@@ -82,7 +83,10 @@ public final class RegionAdmin {
     public void addPeer(long regionId, long storeId, Deadline deadline) {
         var method =
                 StoreMethod.of(
-                        FlareRegionGrpc.getAddPeerMethod(), Effect.CHANGE, r -> r.getRegionError());
+                        FlareRegionGrpc.getAddPeerMethod(),
+                        Effect.CHANGE,
+                        r -> r.hasRegionError(),
+                        r -> r.getRegionError());
         change(
                 regionId,
                 method,
@@ -96,6 +100,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getRemovePeerMethod(),
                         Effect.CHANGE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         change(
                 regionId,
@@ -114,6 +119,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getMergeRegionMethod(),
                         Effect.CHANGE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         return change(
                         targetId,
@@ -141,6 +147,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getSplitRegionMethod(),
                         Effect.CHANGE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         return regions.sendByKey(
                 key,
@@ -159,6 +166,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getCheckWritableMethod(),
                         Effect.NONE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         Supplier<CompletableFuture<Route>> lookup =
                 () -> locator.findListed(region.id(), region.range().startInclusive(), deadline);
@@ -173,6 +181,7 @@ public final class RegionAdmin {
                 StoreMethod.of(
                         FlareRegionGrpc.getComputeHashMethod(),
                         Effect.NONE,
+                        r -> r.hasRegionError(),
                         r -> r.getRegionError());
         Function<RegionContext, ComputeHashRequest> request =
                 context -> ComputeHashRequest.newBuilder().setContext(context).build();
@@ -216,7 +225,10 @@ public final class RegionAdmin {
         Route route = join(locator.replica(started.getRegion(), peer.getStoreId(), deadline));
         var method =
                 StoreMethod.of(
-                        FlareRegionGrpc.getGetHashMethod(), Effect.NONE, r -> r.getRegionError());
+                        FlareRegionGrpc.getGetHashMethod(),
+                        Effect.NONE,
+                        r -> r.hasRegionError(),
+                        r -> r.getRegionError());
         var request =
                 GetHashRequest.newBuilder()
                         .setContext(route.context())

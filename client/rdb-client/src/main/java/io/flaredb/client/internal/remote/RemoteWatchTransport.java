@@ -68,6 +68,7 @@ final class RemoteWatchTransport implements WatchTransport {
             StoreMethod.of(
                     FlareWatchGrpc.getWatchRegionMethod(),
                     StoreMethod.Effect.NONE,
+                    WatchRegionResponse::hasRegionError,
                     WatchRegionResponse::getRegionError);
 
     private final ChannelPool channels;

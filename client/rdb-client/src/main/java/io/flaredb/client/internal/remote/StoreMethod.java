@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.grpc.MethodDescriptor;
 import java.util.List;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,14 +35,17 @@ record StoreMethod<Q, R>(
         CHANGE
     }
 
-    /** Describes an RPC that is not a {@link KvMethod}, given the getter of its region error. */
+    /** Describes an RPC that is not a {@link KvMethod}. */
     static <Q, R> StoreMethod<Q, R> of(
-            MethodDescriptor<Q, R> descriptor, Effect effect, Function<R, RegionError> getError) {
+            MethodDescriptor<Q, R> descriptor,
+            Effect effect,
+            Predicate<R> hasError,
+            Function<R, RegionError> getError) {
         return new StoreMethod<>(
                 descriptor,
                 null,
                 effect,
-                response -> KvMethod.unlessEmpty(getError.apply(response)));
+                response -> hasError.test(response) ? getError.apply(response) : null);
     }
 
     /** Returns the description of a key-value RPC. */
