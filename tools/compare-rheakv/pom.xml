@@ -14,7 +14,7 @@
   <properties>
     <flaredb.module.name>io.flaredb.compare.rheakv</flaredb.module.name>
     <maven.deploy.skip>true</maven.deploy.skip>
-    <rheakv.version>1.3.14</rheakv.version>
+    <rheakv.version>1.3.15</rheakv.version>
   </properties>
 
   <!-- The versions that RheaKV was built with. The parent POM manages newer ones. -->

@@ -14,7 +14,7 @@
   <properties>
     <flaredb.module.name>io.flaredb.compare</flaredb.module.name>
     <maven.deploy.skip>true</maven.deploy.skip>
-    <zookeeper.version>3.9.6</zookeeper.version>
+    <zookeeper.version>3.10.0</zookeeper.version>
     <lettuce.version>7.9.0.RELEASE</lettuce.version>
     <!-- Picocli sets these fields. -->
     <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Spec,picocli.CommandLine.Mixin</errorprone.flags>

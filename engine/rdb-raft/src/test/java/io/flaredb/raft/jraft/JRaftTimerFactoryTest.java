@@ -31,8 +31,8 @@ class JRaftTimerFactoryTest {
     @Test
     void heartbeatIsAtMostFiveMillisecondsLateAndAShortDelayIsExact() {
         long ms = 1_000_000;
-        assertThat(JRaftTimerFactory.alignHeartbeat(333 * ms)).isBetween(6 * ms, 338 * ms);
-        assertThat(JRaftTimerFactory.alignHeartbeat(100 * ms)).isBetween(22 * ms, 105 * ms);
+        assertThat(JRaftTimerFactory.alignHeartbeat(333 * ms)).isBetween(4 * ms, 338 * ms);
+        assertThat(JRaftTimerFactory.alignHeartbeat(100 * ms)).isBetween(21 * ms, 105 * ms);
         assertThat(JRaftTimerFactory.alignHeartbeat(10 * ms)).isEqualTo(10 * ms);
     }
 

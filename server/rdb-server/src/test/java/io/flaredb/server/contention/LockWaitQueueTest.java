@@ -484,7 +484,7 @@ class LockWaitQueueTest {
     }
 
     @Test
-    void reservationThatNobodyEndsExpires() {
+    void unusedReservationExpires() {
         LockWaitQueue queue = queue(1 << 20, FOREVER);
         reserve("ann", transaction(1).setDurationMs(100), KEY).join();
 
