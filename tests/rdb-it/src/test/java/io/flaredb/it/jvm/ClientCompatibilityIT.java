@@ -39,7 +39,7 @@ class ClientCompatibilityIT {
     private static final String SHADED_NATIVE_TLS = "libio_flaredb_client_internal_shaded_";
 
     // Patterns for the names of jars.
-    private static final String CLIENT = "rdb-(bytes|proto|net|client)";
+    private static final String CLIENT = "rdb-(bytes|runtime|proto|net|client)";
     private static final String GRPC = "grpc-(api|core|netty|protobuf|stub|util)|protobuf-java-\\d";
     private static final String GRPC_DEPENDENCIES = "guava|failureaccess|gson|perfmark";
 
@@ -153,7 +153,8 @@ class ClientCompatibilityIT {
                 .containsExactlyInAnyOrderElementsOf(
                         module.packages().stream()
                                 .filter(name ->
-                                        !name.matches("io\\.flaredb\\.(net|\\w+\\.internal)\\b.*"))
+                                        !name.matches(
+                                                "io\\.flaredb\\.(net|runtime|\\w+\\.internal)\\b.*"))
                                 .toList());
     }
 
